@@ -97,7 +97,7 @@ func (f *runFlags) check(flags *pflag.FlagSet) (err error) {
 	case o.Time <= 0:
 		return cli.Usagef("--time must be longer than 0")
 	case len(f.names) == 0:
-		return cli.Usagef("--workload is empty: see --list")
+		return cli.NoValue("--workload")
 	case slices.ContainsFunc(o.LogStores, func(s string) bool { return s != "wal" && s != "boltdb" }):
 		return cli.Usagef("--log-store %s: each must be wal or boltdb", strings.Join(o.LogStores, ","))
 	}

@@ -25,17 +25,24 @@ func account(t *testing.T, cluster *servers.Lockd) []string {
 }
 
 // Each step is a script in its own session, as under cron, ssh or systemd. All share one account.
+//
+//fault:cleanup-frees-a-running-scripts-hold
 func TestFreeEndsOnlyTheScriptsOwnHold(t *testing.T) {
 	kit.Large(t)
 	t.Parallel()
 	cluster := servers.StartLockd(t, 1)
 	const (
-		hold    = "lockd hold $X"
-		frees   = "lockd free $X"
-		refused = "lockd free $X; [ $? = 75 ]"
-		other   = "setsid -w " + hold
-		queued  = "until lockd show --json $X | grep -q position; do sleep 0.1; done"
+		hold       = "lockd hold $X"
+		frees      = "lockd free $X"
+		refused    = "lockd free $X; [ $? = 75 ]"
+		other      = "setsid -w " + hold
+		queued     = "until lockd show --json $X | grep -q position; do sleep 0.1; done"
+		letsItFree = "; code=$?; touch $X.go; wait $! && [ $code = 0 ]"
 	)
+	holdsAndWaits := func(hold string) string {
+		return "cd $XDG_STATE_HOME; sh -c '" + hold + " && touch $X.held; until [ -e $X.go ]; do sleep 0.1; done; " +
+			frees + "; exit' & until [ -e $X.held ]; do sleep 0.1; done; "
+	}
 	for name, steps := range map[string][]string{
 		"failed":       {hold, hold + "; " + refused, frees},
 		"wrapped":      {hold, "out=$(timeout 600 " + hold + "); " + refused},
@@ -43,6 +50,7 @@ func TestFreeEndsOnlyTheScriptsOwnHold(t *testing.T) {
 		"siblings":     {`sh -c "` + hold + `; :"; sh -c '` + hold + "; " + refused + "' && " + frees},
 		"unreachable":  {hold, hold + " --endpoints 127.0.0.1:1 --endpoints-only --connect-timeout 1s; " + refused},
 		"invalid":      {hold, hold + " --until never; " + refused},
+		"empty":        {hold, hold + " --until ''; " + refused},
 		"interrupted":  {hold, hold + " --wait 1h & " + queued + "; kill $!; wait; " + refused, frees},
 		"freed-twice":  {hold + " && " + frees + " && " + other + " && " + refused},
 		"retried":      {hold + " && ! " + hold + " && " + frees},
@@ -51,6 +59,11 @@ func TestFreeEndsOnlyTheScriptsOwnHold(t *testing.T) {
 		"forced":       {hold, "! " + hold + " && " + frees + " --force"},
 		"given-key":    {hold + " --hold-key k", "! " + hold + " && " + frees + " --hold-key k"},
 		"another-lock": {hold, "lockd hold $X-2 && " + frees},
+		// The first script holds and waits. The second one fails before its hold.
+		"running":         {holdsAndWaits(hold) + "setsid -w sh -c '" + refused + "'" + letsItFree},
+		"running-sibling": {holdsAndWaits(hold) + "sh -c '" + refused + "'" + letsItFree},
+		"running-helper":  {holdsAndWaits("timeout 600 "+hold) + "sh -c '" + refused + "'" + letsItFree},
+		"running-heir":    {`sh -c "` + hold + `; :"; ` + holdsAndWaits(hold+" --mine") + "sh -c '" + refused + "'" + letsItFree},
 		"units": {
 			"INVOCATION_ID=1 " + hold, "! INVOCATION_ID=2 " + hold,
 			"INVOCATION_ID=2 " + refused, "INVOCATION_ID=1 " + frees,

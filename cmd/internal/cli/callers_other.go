@@ -17,3 +17,10 @@ func scriptProcesses() []string {
 	}
 	return []string{strconv.Itoa(self), strconv.Itoa(os.Getppid()), strconv.Itoa(leader)}
 }
+
+// stillRuns reports whether a process from scriptProcesses exists. It can also be a later process
+// of this account, with the same pid.
+func stillRuns(caller string) bool {
+	pid, err := strconv.Atoi(caller)
+	return err == nil && pid > 1 && syscall.Kill(pid, 0) == nil
+}

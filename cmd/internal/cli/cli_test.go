@@ -32,7 +32,6 @@ func TestWhichService(t *testing.T) {
 		{args: "--backend=local:///b", endpoints: "a:1", backend: "local:///a", want: "local:///b"},
 		{args: "--backend=local:///b --endpoints=b:1"},
 		{args: "--endpoints=b"},
-		{args: "--backend="},
 		{args: "--endpoints="},
 	} {
 		t.Setenv("LOCKD_CONFIG", os.DevNull)

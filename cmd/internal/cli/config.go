@@ -60,8 +60,8 @@ func Configure(flags *pflag.FlagSet) (err error) {
 	if flags.Changed(endpointsOnlyFlag) {
 		given.EndpointsOnly = new(s.endpointsOnly)
 	}
-	if flags.Changed("backend") && s.backend == "" || flags.Changed("endpoints") && len(s.endpoints) == 0 {
-		return nil // Check rejects it; an unset shell variable must not select the file's service
+	if flags.Changed("endpoints") && len(s.endpoints) == 0 {
+		return nil // Check rejects it; a variable with only a comma must not select the file's service
 	}
 	if file.resolved, err = clientconfig.Resolve(given, file.path); err != nil {
 		return Usagef("%w", err)

@@ -19,6 +19,7 @@ func Program(root *cobra.Command) *cobra.Command {
 	root.SilenceUsage = true
 	root.SetFlagErrorFunc(FlagError)
 	Walk(root, CheckArguments)
+	Walk(root, refuseEmptyFlags)
 	Walk(root, func(command *cobra.Command) {
 		ReadAsTyped(command.Flags())
 		ReadAsTyped(command.PersistentFlags())

@@ -43,6 +43,7 @@ func (r *Requester) AddFlags(command *cobra.Command) {
 func (r *Requester) AddAcquireFlags(command *cobra.Command, mine string) {
 	flags := command.Flags()
 	flags.StringVar(&r.why, "why", "", "the `reason`, shown to other clients (default: the CI pipeline's URL)")
+	AllowEmpty(flags, "why") // no reason
 	flags.BoolVar(&r.Mine, "mine", false, mine)
 	flags.Lookup("mine").Annotations = map[string][]string{TypedOnly: {}}
 }

@@ -103,9 +103,6 @@ func (s *Service) Check() error {
 		}
 		return nil
 	}
-	if s.flags.Changed("backend") {
-		return Usagef("--backend is empty: check for an unset variable")
-	}
 	for _, e := range s.endpoints {
 		if strings.HasPrefix(e, "http://") || strings.HasPrefix(e, "https://") {
 			return Usagef("--endpoints takes HOST:PORT, without http:// or https://")

@@ -75,8 +75,6 @@ func (s *Service) Inherit(environment []string) []string {
 		f := s.flags.Lookup(flag)
 		switch value := f.Value.String(); {
 		case !f.Changed:
-		case value == "":
-			without(flag)
 		case flag == "fleet-name", flag == endpointsOnlyFlag:
 			set(flag, value)
 		default:

@@ -33,7 +33,6 @@ func TestInherit(t *testing.T) {
 		{"--ca a --cert c --key k", "", "LOCKD_CAT=1", "LOCKD_CAT=1 LOCKD_CA=/a LOCKD_CERT=/c LOCKD_KEY=/k"},
 		{"--auth-token-file t", "", "", "LOCKD_AUTH_TOKEN_FILE=/t"},
 		{"--endpoints-only=false", "", "LOCKD_ENDPOINTS_ONLY=1", "LOCKD_ENDPOINTS_ONLY=false"},
-		{"--auth-token-file=", "", "LOCKD_AUTH_TOKEN_FILE=t", ""},
 		{"", "f", "LOCKD_CONFIG=f", "LOCKD_CONFIG=/f"},
 		{"--config g", "f", "LOCKD_CONFIG=f", "LOCKD_CONFIG=/g"},
 	} {

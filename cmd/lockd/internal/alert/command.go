@@ -81,6 +81,7 @@ func Command() *cobra.Command {
 	flags.Var((*cli.Duration)(&f.repeat), "repeat", "send a reminder after this long; 0 sends none")
 	flags.BoolVar(&f.asJSON, "json", false, `give COMMAND a JSON object, which has the message in "text"`)
 	flags.Lookup("prefix").Annotations = map[string][]string{cli.TypedOnly: {}} // a variable must not hide jobs
+	cli.AllowEmpty(flags, "prefix")
 	return command
 }
 

@@ -73,6 +73,7 @@ func Command() *cobra.Command {
 		"exit with 65 if a job needs attention, and with 66 if there is none")
 	command.Flags().BoolVar(&f.all, "all", false, "also list the runs that are not jobs")
 	command.Flags().StringVar(&f.prefix, "prefix", "", "only the jobs whose names begin with `PREFIX`")
+	cli.AllowEmpty(command.Flags(), "prefix")
 	command.AddCommand(newSchedule(), newExpect(), newForget())
 	return command
 }

@@ -33,7 +33,8 @@ free presents the key that hold saved, or --hold-key. Without the key it needs
 "release". To take a lock from a process, use "lockd revoke".
 
 In a script that has run "lockd hold NAME", free ends only a hold that this script
-took. So it is safe in a cleanup that also runs after hold has failed.
+took. Nor does it end the hold of another script that still runs. So it is safe
+in a cleanup that also runs after a failure, whether or not hold was reached.
 
 Exits with 66 if the lock is not held, and with 75 if another client holds it.
 In both cases nothing changes.`,
@@ -63,9 +64,10 @@ func (f *holdFlags) free(ctx context.Context, cluster *operator.Client, q admin.
 	if errors.Is(err, lockapi.ErrOverloaded) && f.by.Key == "" && !q.Force {
 		return fmt.Errorf("cannot look up the hold's saved key, so use --force: %w", err)
 	}
-	if key != "" && f.by.Key == "" && !q.Force && f.by.IsAnotherScripts(q.Name, key) {
-		return notMine(new(before.View()), "; this script's lockd hold did not take that hold, so it stays: "+
-			"use --force to free it anyway")
+	if key != "" && f.by.Key == "" && !q.Force {
+		if why := f.by.CheckOwnHold(q.Name, key); why != nil {
+			return notMine(new(before.View()), fmt.Sprintf("; %v, so it stays: use --force to free it anyway", why))
+		}
 	}
 	q.By = f.by.Person(cmp.Or(key, f.by.Key))
 	freed, document, err := cluster.Free(ctx, q)

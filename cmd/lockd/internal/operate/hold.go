@@ -63,6 +63,7 @@ func newHold() *cobra.Command {
   lockd free deploy
   lockd hold deploy --wait 30m              # after running and queued ones`,
 		ValidArgsFunction: h.CompleteNames,
+		PreRunE:           h.noteAttempt,
 		RunE:              h.run,
 	}
 	h.add(command)
@@ -74,11 +75,16 @@ func newHold() *cobra.Command {
 	return command
 }
 
+// noteAttempt precedes the checks of the flags, since a script's cleanup follows their errors too.
+func (h *holdCommand) noteAttempt(_ *cobra.Command, args []string) error {
+	if !h.by.Mine {
+		h.by.NoteAttempt(args[0])
+	}
+	return nil
+}
+
 func (h *holdCommand) run(command *cobra.Command, args []string) error {
 	h.Name = args[0]
-	if !h.by.Mine {
-		h.by.NoteAttempt(h.Name)
-	}
 	if err := h.setExpiry(command.Flags().Changed("for")); err != nil {
 		return err
 	}

@@ -38,16 +38,6 @@ func (f *sessionFlags) add(command *cobra.Command) {
 	flags.BoolVar(&f.asJSON, "json", false, "print one JSON object")
 }
 
-// validate rejects an empty filter, such as an unset shell variable: it would select too much.
-func (f *sessionFlags) validate(command *cobra.Command) error {
-	for _, name := range []string{"label", "identity"} {
-		if flag := command.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
-			return cli.Usagef("--%s is empty: specify a value or omit the flag", name)
-		}
-	}
-	return nil
-}
-
 func newSessions() *cobra.Command {
 	var f sessionFlags
 	command := &cobra.Command{
@@ -66,9 +56,6 @@ count against their identity too. Those clients wait in their node's session
   lockd sessions --label build-17
   lockd sessions --identity 10.1.2.3 --json`,
 		RunE: func(command *cobra.Command, _ []string) error {
-			if err := f.validate(command); err != nil {
-				return err
-			}
 			return f.each(func(w *operator.Client) error {
 				all, err := f.list(command.Context(), w)
 				if err != nil {
@@ -108,9 +95,6 @@ Exits with 1 if there was nothing to end. The action is audited.`,
   lockd sessions end --label build-17
   lockd sessions end --identity 10.1.2.3 --yes`,
 		RunE: func(command *cobra.Command, args []string) error {
-			if err := f.validate(command); err != nil {
-				return err
-			}
 			if (len(args) == 0) == (f.label == "" && f.identity == "") {
 				return cli.Usagef("specify session IDs, --label or --identity (see lockd sessions)")
 			}

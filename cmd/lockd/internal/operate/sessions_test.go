@@ -41,5 +41,5 @@ func TestSessionsAcrossPagesAndNodes(t *testing.T) {
 	term.run("sessions end 1 3 4", 0, "^ended 3:")
 	term.run("sessions end 3 2", cli.ExitFailure, "^session 2: ")
 	term.run("sessions end 0", cli.ExitUsage, "not a session ID")
-	term.run("sessions --identity=", cli.ExitUsage, "is empty")
+	term.run("sessions --identity=", cli.ExitUsage, "has no value")
 }

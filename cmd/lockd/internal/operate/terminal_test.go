@@ -79,7 +79,7 @@ func serveBackend(t *testing.T, b backend.Backend) *terminal {
 // serveNode returns a terminal for a cluster of one node.
 func serveNode(t *testing.T) *terminal {
 	s, err := server.Open(server.Config{Node: cluster.Config{
-		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1,
+		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, BootstrapWait: time.Millisecond,
 		Logger: slog.New(slog.DiscardHandler), Wiring: wiring.Extras{Clock: kit.ClockWithoutStalls()},
 	}})
 	require.NoError(t, err)
@@ -95,10 +95,9 @@ func newRoot() (root *cobra.Command, all []*cobra.Command) {
 	root.AddCommand(all...)
 	for i := 0; i < len(all); i++ {
 		all[i].GroupID = ""
-		cli.CheckArguments(all[i])
 		all = append(all, all[i].Commands()...)
 	}
-	return root, all
+	return cli.Program(root), all
 }
 
 // run runs "lockd LINE", checks its exit code, and matches pattern against its output and error.

@@ -85,6 +85,7 @@ Exits with 66, changing nothing, if no enclosing lockd run holds the lock.` + cl
 	for _, name := range []string{"set", "from", "ephemeral"} {
 		flags.Lookup(name).Annotations = map[string][]string{cli.TypedOnly: {}}
 	}
+	cli.AllowEmpty(flags, "set") // it deletes the value
 	return command
 }
 

@@ -26,7 +26,7 @@ func checkGiven(flags *pflag.FlagSet) error {
 func checkValue(source, text string) error {
 	switch {
 	case strings.TrimSpace(text) == "":
-		return fmt.Errorf("%s has no value: check for an unset variable, or remove the setting", source)
+		return cli.NoValue(source)
 	case text == "~", strings.HasPrefix(text, "~/"):
 		return fmt.Errorf("%s %s: only a shell expands ~. Use an absolute path, or ./%[2]s for a directory named ~",
 			source, text)
