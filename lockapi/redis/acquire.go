@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/lasting"
 )
 
 // An acquire tracks an OpAcquire until its client has acknowledged all its responses and events.
@@ -24,6 +25,7 @@ type acquire struct {
 	wants   []api.LockSpec
 	gate    []api.LockSpec // what the state machine is asked for instead of wants
 	minHold time.Duration
+	claim   lasting.Claim // its own or its session's, whichever is longer
 	waiting waitKind
 	reader  readerKind
 	began   time.Duration
@@ -159,6 +161,9 @@ func (b *Backend) newAcquire(s *session, c *api.Command, gate []api.LockSpec, mi
 		session: s, seq: c.Seq, owner: c.Owner, wants: slices.Clone(c.Specs), gate: gate, minHold: minHold,
 		shown: ownerFieldOf(c.Owner), waiting: b.waitKindOf(c), began: b.now(),
 		decided: make(chan struct{}), over: make(chan struct{}), wake: make(chan struct{}, 1), last: c.Seq,
+	}
+	if a.claim = lasting.Of(&api.Command{Op: c.Op, MinHold: api.Duration(minHold)}, nil); a.claim.Lasts < s.claim.Lasts {
+		a.claim = s.claim
 	}
 	s.acquires[c.Seq], b.gates[gate[0].Name] = a, a
 	return a

@@ -29,7 +29,7 @@ func startCluster(t *testing.T) string {
 }
 
 func clusterURL(all []*server) string {
-	return "redis://" + all[0].address + "," + all[1].address + "?mode=cluster"
+	return "redis://" + all[0].address + "," + all[1].address + "?mode=cluster&durable=true" // no slot has a counter yet
 }
 
 // startMasters starts the masters of a cluster, each with a third of the slots.

@@ -13,6 +13,7 @@
 //
 //	prefix     prepended to all keys; without it, a lock's key is its name
 //	ephemeral  true accepts a server that can forget held locks, as for a test
+//	durable    true declares that a hosted server keeps every write through a restart
 //	ca         PEM file with the CA that issued the server's certificate
 //	cert, key  PEM files with the client's certificate and private key
 //	sentinel_username, sentinel_password
@@ -34,9 +35,11 @@
 //
 // Unless the URL has ephemeral=true, each new connection also reads the server's settings. Acquires
 // return ErrUnsupported if it has a maxmemory and a policy other than noeviction. Without an
-// append-only file, they do so for a TTL above 10 s, and nothing is granted for 12.5 s after the
-// server's start: an acquire waits, and a try returns ErrUnavailable. Renewals and releases
-// continue. Redlock counts such a server as down.
+// append-only file, they do so for a TTL or a MinHold above 10 s. They also do so if INFO lacks a
+// field that this needs. Nothing is granted for 12.5 s after the start of a server that lacks that
+// file or the token counter: an acquire waits, and a try returns ErrUnavailable. Renewals and
+// releases continue. Redlock counts such a server as down. durable=true leaves only the check of
+// eviction.
 //
 // Share one client between all goroutines: their acquires and releases then share round trips. It
 // reloads changed PEM files.

@@ -26,7 +26,7 @@ func TestForgetfulSettingsAreRefused(t *testing.T) {
 	t.Parallel()
 	for settings, remedy := range map[string]string{
 		"--maxmemory 1gb --maxmemory-policy volatile-lru": "set maxmemory-policy to noeviction",
-		"--appendonly no":                "use a TTL of at most 10s, or set appendonly yes",
+		"--appendonly no":                "no append-only file, so it would grant the lock again while it is in use: set appendonly yes",
 		"--rename-command INFO OTHER":    "allow the command INFO",
 		"--maxmemory 1gb":                "",
 		"--maxmemory-policy allkeys-lru": "",
@@ -100,6 +100,33 @@ func TestRestartWithoutAppendOnlyFile(t *testing.T) {
 	assert.Greater(t, time.Since(killed), 12500*time.Millisecond)
 	assert.False(t, g.Valid())
 	assert.Greater(t, next.Token, g.Token)
+}
+
+// The setting does not prove that the file has survived. The first request after the restart is sent
+// unjudged, or comes from a client that judges nothing, and creates another counter.
+//
+//fault:redis-trusts-its-setting
+func TestRestartWithoutTheVolume(t *testing.T) {
+	t.Parallel()
+	s, ctx := startServer(t), storetest.Context(t)
+	g := storetest.Hold(t, storetest.User(t, s.url(), lockapi.Options{}).Mutex("x"))
+	killed := time.Now()
+	s.stop()
+	s.isNew = true
+	s.start()
+	for _, name := range []string{"without a counter", "with a new one"} {
+		_, err := storetest.User(t, s.url(), lockapi.Options{}).Mutex("x").TryAcquire(ctx)
+		if time.Since(killed) < 12500*time.Millisecond {
+			assert.ErrorIs(t, err, lockapi.ErrUnavailable, name)
+			assert.ErrorContains(t, err, "token counter", name)
+		}
+		storetest.Hold(t, storetest.User(t, s.url()+"?ephemeral=true", longTTL).Mutex(name))
+	}
+	storetest.Hold(t, storetest.User(t, s.url()+"?durable=true", longTTL).Mutex("declared"))
+	_, err := storetest.User(t, s.url(), lockapi.Options{}).Mutex("x").Acquire(ctx)
+	require.NoError(t, err)
+	assert.Greater(t, time.Since(killed), 12500*time.Millisecond)
+	assert.False(t, g.Valid())
 }
 
 // The client learns of the restart only from the connection that carries its request.

@@ -30,7 +30,8 @@ import (
 const (
 	// numbers defines number, which returns a text's leading digits and the fields appended to
 	// them, or nothing. Every value ends that way. Lua cannot count beyond 16 digits. It also
-	// defines counter, which parses the last of KEYS.
+	// defines counter, which parses the last of KEYS, and count, which then sets it. If that creates
+	// the counter, count says so: see newCounter. A store might refuse that undeclared key.
 	numbers = `
 local function number(text)
   if type(text) ~= 'string' then return end
@@ -39,10 +40,16 @@ local function number(text)
     return digits, appended
   end
 end
+local counted
 local function counter()
-  local last, appended = number(redis.call('GET', KEYS[#KEYS]) or '0')
+  counted = redis.call('GET', KEYS[#KEYS])
+  local last, appended = number(counted or '0')
   if not last then error('` + badCounter + ` ' .. KEYS[#KEYS]) end
   return last, appended
+end
+local function count(text)
+  if not counted then redis.pcall('SET', KEYS[#KEYS] .. ':new', '', 'PX', 12500) end
+  redis.call('SET', KEYS[#KEYS], text)
 end
 local function tokenOf(value, id) -- if the value is id's exclusive hold
   if type(value) == 'string' and string.sub(value, 1, #id) == id then return number(string.sub(value, #id + 1)) end

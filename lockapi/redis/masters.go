@@ -10,6 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/plumbing/lasting"
 	"github.com/lockd-io/lockd/lockapi/plumbing/redischeck"
 )
 
@@ -50,14 +51,14 @@ func (m masters) acquire(
 		t, err = m[0].acquire(ctx, id, wants, life, 0, from, owner)
 		return t, m[0].labeled(err)
 	}
-	t, err = m.take(ctx, id, wants, life, 0, owner)
+	t, err = m.take(ctx, id, wants, life, 0, from.claim, owner)
 	if t.unanimous {
 		return t, nil
 	}
 	if err == nil && t.refusal.Status == 0 {
 		// Each server chose its own tokens. Write the highest to a quorum, so that the next holder,
 		// whose quorum overlaps this one, gets higher tokens.
-		t, err = m.take(ctx, id, wants, life, slices.Max(t.tokens), owner)
+		t, err = m.take(ctx, id, wants, life, slices.Max(t.tokens), from.claim, owner)
 		t.split = true // a quorum granted the first round
 	}
 	if t.refusal.Status == 0 && !denied(err) {
@@ -84,10 +85,11 @@ func denied(err error) bool {
 
 // take sends one request to every server and returns the highest tokens.
 func (m masters) take(
-	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, first api.Token, owner ownerField,
+	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, first api.Token, claim lasting.Claim,
+	owner ownerField,
 ) (result acquireReply, err error) {
 	responses, err := broadcast(ctx, m, func(ctx context.Context, s *server) (acquireReply, error) {
-		return s.acquire(ctx, id, wants, life, first, asker{}, owner)
+		return s.acquire(ctx, id, wants, life, first, asker{claim: claim}, owner)
 	})
 	if err != nil {
 		return result, err
@@ -109,6 +111,14 @@ func (m masters) take(
 		result.refusal = api.Result{}
 	}
 	return result, nil
+}
+
+// mayGrant is server.mayGrant for a quorum.
+func (m masters) mayGrant(ctx context.Context, name string, claim lasting.Claim) error {
+	_, err := broadcast(ctx, m, func(ctx context.Context, s *server) (none struct{}, err error) {
+		return none, s.mayGrant(ctx, s.prefix+name, claim)
+	})
+	return err
 }
 
 // renew extends the holds and returns those that are no longer on a quorum.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/lasting"
 )
 
 // A localHold is a local owner's hold of a name in Redis. Each semaphore acquire has its own.
@@ -103,10 +104,14 @@ func (b *Backend) take(a *acquire) error {
 		missing, busy := b.enter(a, began)
 		b.mu.Unlock()
 		if busy == nil {
+			var err error
 			if len(missing) > 0 {
-				if err := b.acquireMissing(a, missing); err != nil {
-					return err
-				}
+				err = b.acquireMissing(a, missing)
+			} else if a.claim.Kind == lasting.MinHold {
+				err = b.judgeReentry(a)
+			}
+			if err != nil {
+				return err
 			}
 			return b.extendKeys(a)
 		}
@@ -123,6 +128,18 @@ func (b *Backend) take(a *acquire) error {
 			return context.DeadlineExceeded
 		}
 	}
+}
+
+// judgeReentry returns why the servers must not keep the min hold of an acquire that sends them no
+// request, or nil.
+func (b *Backend) judgeReentry(a *acquire) error {
+	err := b.masters.mayGrant(b.ctx, a.wants[0].Name, a.claim)
+	if err != nil {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.leave(a)
+	}
+	return err
 }
 
 // enter enters the names that a's owner holds and reserves the missing ones for a request. It

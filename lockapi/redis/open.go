@@ -29,18 +29,21 @@ func open(_ context.Context, u *url.URL) (backend.Backend, error) {
 	if strings.Contains(prefix, "{") && tagOf(prefix) == "" {
 		return nil, fmt.Errorf("redis: %w: prefix: contains a brace but no {TAG}", backend.ErrInvalid)
 	}
-	ephemeral, err := strconv.ParseBool(cmp.Or(query.Get("ephemeral"), "false"))
-	if err != nil {
-		return nil, fmt.Errorf("redis: %w: ephemeral: use true or false", backend.ErrInvalid)
+	ephemeral, notEphemeral := takeSwitch(query, "ephemeral")
+	durable, notDurable := takeSwitch(query, "durable")
+	if err := cmp.Or(notEphemeral, notDurable); err != nil {
+		return nil, err
+	}
+	if ephemeral && durable {
+		return nil, fmt.Errorf("redis: %w: ephemeral=true and durable=true contradict each other", backend.ErrInvalid)
 	}
 	query.Del("prefix")
-	query.Del("ephemeral")
 	rest := *u
 	rest.RawQuery = query.Encode()
 	now, options := bootclock.System(), redisurl.Options{Identity: identity}
 	var read *memories
 	if !ephemeral {
-		read = newMemories(now)
+		read = newMemories(now, durable)
 		options.OnConnect = read.read
 	}
 	servers, err := redisurl.Open(&rest, options)
@@ -53,4 +56,14 @@ func open(_ context.Context, u *url.URL) (backend.Backend, error) {
 		m[len(m)-1].memories = read
 	}
 	return newBackend(m, servers, now), nil
+}
+
+// takeSwitch removes an option from a query, and returns its value. The default is false.
+func takeSwitch(query url.Values, name string) (bool, error) {
+	value, err := strconv.ParseBool(cmp.Or(query.Get(name), "false"))
+	if err != nil {
+		return false, fmt.Errorf("redis: %w: %s: use true or false", backend.ErrInvalid, name)
+	}
+	query.Del(name)
+	return value, nil
 }

@@ -18,7 +18,7 @@ import (
 // passes all: a writer might be waiting for a grant that encloses it, in any process.
 func (a *acquire) asker(id string, now time.Duration) asker {
 	//fault:redis-readers-starve-writer a.reader == yieldingReader -> false
-	from := asker{yields: a.reader == yieldingReader, waited: now - a.began}
+	from := asker{yields: a.reader == yieldingReader, waited: now - a.began, claim: a.claim}
 	switch a.waiting {
 	case waitsInQueue:
 		from.who = id
@@ -42,8 +42,8 @@ func (b *Backend) request(
 		//fault:redis-heir-keeps-earlier-token p.drawn >= a.began -> true
 		if p.handedOff() && p.shown == a.shown && p.drawn >= a.began {
 			s := b.masters[0]
-			//fault:redis-handoff-after-restart s.mayGrant(b.ctx, s.prefix+missing[0].Name, a.session.life) -> error(nil)
-			if err = s.mayGrant(b.ctx, s.prefix+missing[0].Name, a.session.life); err != nil {
+			//fault:redis-handoff-after-restart s.mayGrant(b.ctx, s.prefix+missing[0].Name, a.claim) -> error(nil)
+			if err = s.mayGrant(b.ctx, s.prefix+missing[0].Name, a.claim); err != nil {
 				return p.id, p.since, acquireReply{}, s.labeled(err)
 			}
 			return p.id, p.since, acquireReply{tokens: []api.Token{p.handed}, drawn: p.drawn}, nil

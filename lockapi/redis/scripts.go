@@ -50,7 +50,7 @@ local channel, prefix, spread = ARGV[#ARGV - 2], ARGV[#ARGV - 1], ARGV[#ARGV] ==
 local function draw()
   local last, appended = counter()
   local token = string.format('%.0f', tokenAfter(last, clock))
-  redis.call('SET', KEYS[#KEYS], token .. appended)
+  count(token .. appended)
   return token
 end
 local function channelOf(id) return channel .. prefix .. (string.match(id, '^lockd:%w+') or '') end
@@ -97,7 +97,7 @@ end
 if #KEYS == 3 and ARGV[7] == '-1' and ARGV[3] == '0' and redis.call('EXISTS', KEYS[1], KEYS[2]) == 0 then
   local last, appended = counter()
   local token = string.format('%.0f', tokenAfter(last, redis.call('TIME')))
-  redis.call('SET', KEYS[3], token .. appended)
+  count(token .. appended)
   redis.call('SET', KEYS[1], ARGV[1] .. token .. ARGV[9], 'PX', ARGV[2])
   return {0, token}
 end`
@@ -235,7 +235,7 @@ for i = 1, keys do
     last, next = math.max(tonumber(last), next), next + 1
   end
 end
-redis.call('SET', KEYS[#KEYS], string.format('%.0f', last) .. appended)
+count(string.format('%.0f', last) .. appended)
 local response = {0}
 for i = 1, keys do
   local key, queue, limit, permits = KEYS[i], KEYS[keys + i], ARGV[5 + 2 * i], ARGV[6 + 2 * i]

@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/plumbing/lasting"
 )
 
 const (
@@ -92,7 +93,8 @@ func limitOf(w *api.LockSpec) int64 {
 	return -1
 }
 
-// An asker is what acquireScript knows about a request's place among the waiters.
+// An asker is what a server knows about a request besides its locks, such as its place among the
+// waiters.
 type asker struct {
 	// who is enqueued if a name is busy: the request's id, someOthers, or "" for nothing.
 	who string
@@ -101,6 +103,8 @@ type asker struct {
 	waited time.Duration
 	// stale, if not 0, is a token of its only lock that must be replaced: see Backend.ask.
 	stale api.Token
+	// claim is how long the server must remember the grant without a renewal.
+	claim lasting.Claim
 }
 
 // An acquireReply is a token for each name, or a refusal whose Position identifies the name.
@@ -153,13 +157,13 @@ func (s *server) acquire(
 	if isMistake(s.classify(unchecked)) { // a sentinel, for one, would also seem to lack an append-only file
 		return acquireReply{}, unchecked
 	}
-	if err := s.mayGrant(ctx, s.prefix+wants[0].Name, life); err != nil {
+	if err := s.mayGrant(ctx, s.prefix+wants[0].Name, from.claim); err != nil {
 		return acquireReply{}, err
 	}
 	command, err := s.runShared(ctx, s.acquiring, s.acquireCall(id, wants, life, first, from, owner))
 	if err == nil { // the reply might have come from a new process
 		//fault:redis-judges-only-before-request skip
-		err = s.mayGrant(ctx, s.prefix+wants[0].Name, life)
+		err = s.mayGrant(ctx, s.prefix+wants[0].Name, from.claim)
 	}
 	if err != nil {
 		return acquireReply{}, err

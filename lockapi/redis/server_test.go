@@ -25,12 +25,13 @@ type server struct {
 	arguments []string
 	process   *exec.Cmd
 	client    *redis.Client
+	isNew     bool // it starts without a token counter
 }
 
 func freePort(t *testing.T) string { return strconv.Itoa(porttest.Port(t)) }
 
-// startServer starts redis-server, and stops it when the test ends. It has an append-only file, so
-// that it grants locks at once.
+// startServer starts redis-server, and stops it when the test ends. It has an append-only file and
+// a token counter, so that it grants locks at once.
 func startServer(t *testing.T, arguments ...string) *server {
 	t.Helper()
 	return launch(t, append([]string{"--save", "", "--appendonly", "yes", "--appendfsync", "no"}, arguments...))
@@ -63,6 +64,9 @@ func (s *server) start() {
 			s.stop()
 			s.t.Fatalf("redis-server at %s does not answer:\n%s", s.address, log.String())
 		}
+	}
+	if !s.isNew {
+		redistest.CreateCounter(s.client, "")
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
+	"github.com/lockd-io/lockd/lockapi/plumbing/lasting"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/lease"
 )
 
@@ -22,6 +23,7 @@ type session struct {
 	label string
 	life  time.Duration // TTL of its keys: the session's TTL plus spare
 	spare time.Duration
+	claim lasting.Claim
 
 	acquires map[api.Seq]*acquire
 	finished []*acquire // acquires that no longer wait or hold anything
@@ -39,7 +41,7 @@ type session struct {
 func newSession(id api.SessionID, c *api.Command) *session {
 	ttl := time.Duration(c.TTL)
 	return &session{
-		id: id, label: c.Label, life: ttl + ttl/4, spare: ttl / 4,
+		id: id, label: c.Label, life: ttl + ttl/4, spare: ttl / 4, claim: lasting.Of(c, nil),
 		acquires: make(map[api.Seq]*acquire), holds: make(map[*localHold]struct{}),
 	}
 }

@@ -42,8 +42,9 @@ type Server struct {
 // Start starts a server that stops when the test ends. If persist is set, its keys survive Kill.
 // The arguments come first on its command line.
 //
-// It always has an append-only file, so the Redis backend of any release grants locks at once, and
-// with any TTL. Without persist, that file is never fsynced, and Restart deletes it.
+// It always has an append-only file and a token counter, so the Redis backend of any release grants
+// locks at once, and with any TTL, unless its URL has a prefix. Without persist, that file is never
+// fsynced, and Restart deletes it.
 func Start(t *testing.T, persist bool, arguments ...string) *Server {
 	t.Helper()
 	return StartProgram(t, "redis-server", persist, arguments...)
@@ -93,6 +94,13 @@ func (s *Server) Restart() {
 			s.t.Fatalf("redis-server on port %s does not respond:\n%s", port, s.output.String())
 		}
 	}
+	CreateCounter(s.Client, "")
+}
+
+// CreateCounter makes a new server look like one that lockd has used with this prefix, so that the
+// Redis backend does not wait. It ignores the refusal of a replica, a sentinel or a Cluster.
+func CreateCounter(server *redis.Client, prefix string) {
+	server.SetNX(context.Background(), prefix+"lockd:token", 0, 0)
 }
 
 // DeleteAppendOnlyFile makes the stopped server in dir forget its keys.
