@@ -87,7 +87,7 @@ compile-previous: $(PREVIOUS)
 # Their parallel tests wait for leases to end.
 test-redis: build ## the Redis backend, mirror and protocol, with a real redis-server (make deps)
 	@rest=$$(go run ./tools/fullsize -tags=external ./lockapi/redis ./transport/serving/mirror \
-		./test/external/differential) && .ci/test -tags=external -vet=off -count=1 -parallel=32 $$rest $(ARGS)
+		./test/external/differential ./test/forgetting) && .ci/test -tags=external -vet=off -count=1 -parallel=32 $$rest $(ARGS)
 
 # ARGS can select tests that need no history.
 test-system: $(if $(ARGS),,compile-previous) build compile-programs

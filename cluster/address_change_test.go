@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -179,7 +180,8 @@ func testCopyOfAClusterOfOne(t *testing.T) {
 	for _, confirmed := range []bool{false, true} {
 		n, err := Open(Config{
 			ID: "a", DataDir: w.copyOf(a), Listen: w.host.Address(), ClusterKey: w.key, BootstrapExpect: 1,
-			Moved: confirmed, Wiring: w.wiring,
+			BootstrapWait: time.Millisecond,
+			Moved:         confirmed, Wiring: w.wiring,
 		})
 		if err == nil {
 			_ = n.Abort()

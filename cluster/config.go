@@ -13,9 +13,11 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/internal/setting"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
@@ -75,6 +77,17 @@ type Config struct {
 	// bootstraps.
 	BootstrapExpect int
 
+	// BootstrapWait is how long empty nodes wait after their start before a new cluster grants its
+	// first lock. They might replace nodes that have lost their disks, whose clients still hold
+	// locks. The default is the default TTL, 10 s. Raise it for longer TTLs. Only a test should
+	// shorten it, as to a millisecond. A member that restarts does not wait, and with AwaitBackup,
+	// the restore has its own wait.
+	//
+	// With Voters, it does not apply with BootstrapAlone, or if the nodes know that the previous
+	// cluster has left no holder behind. It is also the time in which to restore a backup. See
+	// Ephemeral too.
+	BootstrapWait time.Duration
+
 	// BootstrapAlone confirms that unreachable nodes in Join will not bootstrap this cluster, so
 	// that a node with BootstrapExpect 1 can proceed without them. A node that responds can still
 	// prevent the bootstrap. With Voters, it confirms that there is no other node, and replaces
@@ -103,20 +116,10 @@ type Config struct {
 
 	// StandbysMax is how many nodes besides the voters keep the log. The rest are spares, which
 	// direct their gRPC clients to the members, relay HTTP reads, and serve nothing else. 0 means
-	// that every node keeps the log, up to 64. It requires Voters, like the next five fields.
+	// that every node keeps the log, up to 64. It requires Voters, like the next four fields.
 	//
 	// Experimental: it can change or be removed in a minor release.
 	StandbysMax int
-
-	// BootstrapWait is how long a new cluster grants nothing, from the start of the node that forms
-	// it, because the leases of one that has crashed might still be valid. The default is the
-	// default TTL, 10 s. Raise it for longer TTLs, or for time to restore a backup; only a test
-	// should shorten it. It does not apply with BootstrapAlone, or if the nodes know that the
-	// previous cluster has left no holder behind. Restoring a backup replaces it with the restore's
-	// own wait. See also Ephemeral.
-	//
-	// Experimental: it can change or be removed in a minor release.
-	BootstrapWait time.Duration
 
 	// Zone names the node's failure domain. Voters are spread over as many as possible.
 	//
@@ -145,10 +148,11 @@ type Config struct {
 	//
 	//   - a TTL, a min hold or a hold without a session that is longer than both BootstrapWait and
 	//     10 s, such as a manual hold or a Terraform lock;
-	//   - a stored value, unless its caller says that it may be lost.
+	//   - a detached lock;
+	//   - a stored value, unless its caller says that it may be lost;
+	//   - a backup that has any of these, unless its restore says so.
 	//
 	// In any case, a job with a limit on attempts refuses a slot that began before the cluster did.
-	// A node that is alone refuses nothing.
 	//
 	// Experimental: it can change or be removed in a minor release.
 	Ephemeral bool
@@ -313,6 +317,8 @@ func (c *Config) Validate() error {
 	}
 	refuse(c.BootstrapExpect < 0 || c.BootstrapExpect > bootstrapExpectMax && c.Voters == 0, "BootstrapExpect",
 		fmt.Sprint(c.BootstrapExpect), "not in 0..%d", bootstrapExpectMax)
+	refuse(c.BootstrapWait < 0 || c.BootstrapWait > time.Duration(api.TTLMax), "BootstrapWait", c.BootstrapWait.String(),
+		"must be between 0 and %v", time.Duration(api.TTLMax))
 	wrong = append(wrong, c.conflicts()...)
 	wrong = append(wrong, c.invalidForFleet()...)
 	key := len(c.ClusterKey)
@@ -344,6 +350,8 @@ func (c Config) withDefaults() Config {
 	c.Moved = c.Moved || c.hasDefaultDir() // the node confirms that itself
 	return c
 }
+
+func (c *Config) bootstrapWait() time.Duration { return cmp.Or(c.BootstrapWait, backend.DefaultTTL) }
 
 // bound returns the node's listen address, or "" if Listen is missing.
 func (c *Config) bound() string {
@@ -398,7 +406,6 @@ func (c *Config) conflicts() (wrong []FieldError) {
 	refuse(c.Voters > 0 && c.AwaitBackup, "AwaitBackup", "cannot be used with Voters")
 	refuse(c.Voters > 0 && c.LogStore == LogStoreBoltDB, "LogStore", "cannot be used with Voters")
 	refuse(c.Voters == 0 && c.StandbysMax != 0, "StandbysMax", "requires Voters")
-	refuse(c.Voters == 0 && c.BootstrapWait != 0, "BootstrapWait", "requires Voters")
 	refuse(c.Voters == 0 && c.LeaveOnClose, "LeaveOnClose", "requires Voters")
 	refuse(c.Ephemeral && !c.LeaveOnClose && !c.hasDefaultDir(), "Ephemeral",
 		"has no effect on a node that keeps its DataDir")

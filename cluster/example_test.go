@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/lockapi"
@@ -20,7 +21,10 @@ func Example() {
 		log.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	node, err := cluster.Open(cluster.Config{ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1})
+	node, err := cluster.Open(cluster.Config{
+		ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1,
+		BootstrapWait: time.Millisecond, // omit this outside a test
+	})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -98,7 +98,7 @@ func (m fleetMode) newPilot() *autopilot.Pilot {
 			Goal:        autopilot.Goal{Voters: n.cfg.Voters, Standbys: cmp.Or(n.cfg.StandbysMax, member.Max)},
 			MinReplicas: minReplicas, MinIsDefault: isDefault,
 			Interval: n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),
-			Unconfirmed: n.dir.unconfirmed(), BootstrapWait: cmp.Or(n.cfg.BootstrapWait, backend.DefaultTTL),
+			Unconfirmed: n.dir.unconfirmed(), BootstrapWait: n.cfg.bootstrapWait(),
 			OwnTTL: max(n.cfg.Wiring.ClientTTL, backend.DefaultTTL),
 		},
 		Node: piloted, Discover: discover, Locate: piloted.ownAddresses, Dial: n.peers.DialFleet,
@@ -118,8 +118,6 @@ func (c *Config) invalidForFleet() (wrong []FieldError) {
 	}
 	refuse(c.Voters != 0 && (c.Voters%2 != 1 || c.Voters > votersMax), "Voters", c.Voters, "must be 1, 3, 5 or 7")
 	refuse(c.StandbysMax < 0, "StandbysMax", c.StandbysMax, "negative")
-	refuse(c.BootstrapWait < 0 || c.BootstrapWait > time.Duration(api.TTLMax), "BootstrapWait", c.BootstrapWait,
-		"must be between 0 and %v", time.Duration(api.TTLMax))
 	refuse(!api.ValidText(c.Zone, autopilot.ZoneSizeMax), "Zone", "", "must be at most %d bytes of UTF-8",
 		autopilot.ZoneSizeMax)
 	// Otherwise one missing variable would leave every node alone, each granting every lock.

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/lasting"
 )
 
 // A pilotedNode is what the autopilot acts on. It implements autopilot.Node.
@@ -100,7 +101,7 @@ func (n pilotedNode) WindDown(ctx context.Context) (holding int, err error) {
 	}
 	var kept api.Duration
 	if n.cfg.refusesLoss() { // an end without holders spares the next cluster its wait
-		kept = n.cfg.keptFor()
+		kept = n.cfg.place(lasting.MinHold).Keeps
 	}
 	return n.machine.View().Holding(kept), nil
 }

@@ -50,7 +50,7 @@ func testFullDisk(t *testing.T) {
 func TestOpenSaysWhatToDo(t *testing.T) {
 	dir := t.TempDir()
 	open := func(id, dir, listen string) error {
-		n, err := Open(Config{ID: id, DataDir: dir, Listen: listen, BootstrapExpect: 1})
+		n, err := Open(Config{ID: id, DataDir: dir, Listen: listen, BootstrapExpect: 1, BootstrapWait: time.Millisecond})
 		if err == nil {
 			err = n.Abort()
 		}
@@ -64,7 +64,10 @@ func TestOpenSaysWhatToDo(t *testing.T) {
 	defer taken.Close()
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
-	n, err := Open(Config{ID: "b", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1})
+	n, err := Open(Config{
+		ID: "b", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1,
+		BootstrapWait: time.Millisecond,
+	})
 	require.NoError(t, err)
 	defer n.Abort()
 	for _, c := range []struct{ id, dir, listen, says string }{

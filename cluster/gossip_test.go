@@ -26,7 +26,8 @@ func (h testHost) openJoining(t *testing.T, key []byte, id, listen string, expec
 	t.Helper()
 	cfg := Config{
 		ID: id, DataDir: filepath.Join(t.TempDir(), id), Listen: listen, Join: join, BootstrapExpect: expect,
-		ClusterKey: key, Wiring: h.wiring(),
+		BootstrapWait: time.Millisecond,
+		ClusterKey:    key, Wiring: h.wiring(),
 	}
 	if os.Getenv("TEST_LOG") != "" {
 		cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: hashilog.LevelTrace})).With("at", id)
@@ -187,7 +188,10 @@ func TestOtherClusterIsReported(t *testing.T) { bubble.Test(t, testOtherClusterI
 func testOtherClusterIsReported(t *testing.T) {
 	h := newTestHost()
 	at := h.addresses(2)
-	cfg := Config{ID: "a", DataDir: t.TempDir(), Listen: at[0], BootstrapExpect: 1, Wiring: h.wiring()}
+	cfg := Config{
+		ID: "a", DataDir: t.TempDir(), Listen: at[0], BootstrapExpect: 1, Wiring: h.wiring(),
+		BootstrapWait: time.Millisecond,
+	}
 	b := h.openJoining(t, nil, "b", at[1], 1)
 	a, err := Open(cfg)
 	require.NoError(t, err)

@@ -255,6 +255,7 @@ func (w *testCluster) start(id string) {
 	c := w.nodes[id]
 	cfg := Config{
 		ID: id, DataDir: filepath.Join(w.dir, id), Wiring: w.wiring, ClusterKey: w.key, BootstrapExpect: w.expect,
+		BootstrapWait: time.Millisecond,
 	}
 	cfg.Wiring.Port = c.port
 	if os.Getenv("TEST_LOG") != "" {

@@ -287,12 +287,18 @@ func TestOpenReportsMistakes(t *testing.T) {
 	if _, err := Open(Config{ID: "a", DataDir: dir, Listen: "192.0.2.1:1", ClusterKey: make([]byte, 16)}); err == nil {
 		t.Error("opened on an address that is not here")
 	}
-	n, err := Open(Config{ID: "a", DataDir: dir, Listen: porttest.Address(t), BootstrapExpect: 1})
+	n, err := Open(Config{
+		ID: "a", DataDir: dir, Listen: porttest.Address(t), BootstrapExpect: 1,
+		BootstrapWait: time.Millisecond,
+	})
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	assert.NoError(t, n.WaitHealthy(ctx))
-	if _, err := Open(Config{ID: "a", DataDir: dir, Listen: porttest.Address(t), BootstrapExpect: 1}); err == nil {
+	if _, err := Open(Config{
+		ID: "a", DataDir: dir, Listen: porttest.Address(t), BootstrapExpect: 1,
+		BootstrapWait: time.Millisecond,
+	}); err == nil {
 		t.Error("two nodes in one directory")
 	}
 	assert.NoError(t, n.Abort())
@@ -310,14 +316,20 @@ func TestFailedStartCreatesNothing(t *testing.T) {
 	require.NoError(t, err)
 	defer taken.Close()
 	dir := filepath.Join(t.TempDir(), "data")
-	if n, err := Open(Config{ID: "a", DataDir: dir, Listen: taken.Addr().String(), BootstrapExpect: 1}); err == nil {
+	if n, err := Open(Config{
+		ID: "a", DataDir: dir, Listen: taken.Addr().String(), BootstrapExpect: 1,
+		BootstrapWait: time.Millisecond,
+	}); err == nil {
 		_ = n.Abort()
 		t.Fatal("started")
 	}
 	if list, err := os.ReadDir(dir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("left behind: %v, %v", list, err)
 	}
-	n, err := Open(Config{ID: "b", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1})
+	n, err := Open(Config{
+		ID: "b", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1,
+		BootstrapWait: time.Millisecond,
+	})
 	require.NoError(t, err)
 	_ = n.Abort()
 }

@@ -72,12 +72,13 @@ func (n internalNode) SaveSnapshot(ctx context.Context, to io.Writer) error {
 	return backup.Write(to, origin, state)
 }
 
-// bootstrapWaitMillis returns a fleet's BootstrapWait, rounded up, or 0 if the members are fixed.
+// bootstrapWaitMillis returns BootstrapWait, rounded up. For fixed members, it returns 0 unless an
+// operator has raised the wait: their leases are not limited to it.
 func (n internalNode) bootstrapWaitMillis() int64 {
-	if n.cfg.Voters == 0 {
+	if n.cfg.Voters == 0 && n.cfg.BootstrapWait <= backend.DefaultTTL {
 		return 0
 	}
-	return (cmp.Or(n.cfg.BootstrapWait, backend.DefaultTTL) + time.Millisecond - 1).Milliseconds()
+	return (n.cfg.bootstrapWait() + time.Millisecond - 1).Milliseconds()
 }
 
 // RestoreSnapshot implements admin.Operator. It reads the whole backup before it restores any part.
@@ -154,7 +155,9 @@ func (n *Node) receiveBackup(
 	if o.NoBackup {
 		return origin, fsm.NewAt(api.LevelFirst), nil
 	}
-	origin, old, err = n.readBackup(from)
+	if origin, old, err = n.readBackup(from); err == nil {
+		err = n.checkBackupKept(old, o)
+	}
 	if err == nil && old.Level() > before.Level() {
 		err = n.takeLevel(ctx, old.Level(), stopped && (record.AwaitBackup || before.Unrestored()))
 	}

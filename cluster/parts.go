@@ -234,7 +234,7 @@ func (n *Node) newManager(seeds []string, hints func() []string) *membership.Man
 func (n *Node) bootstrapOptions(seeds []string, hints func() []string) bootstrap.Options {
 	return bootstrap.Options{
 		ID: n.cfg.ID, Seeds: seeds, Expect: n.cfg.BootstrapExpect, Alone: n.cfg.BootstrapAlone, Await: n.cfg.AwaitBackup,
-		Bare:     n.cfg.Wiring.Port == nil,
+		Wait: n.cfg.bootstrapWait(), Bare: n.cfg.Wiring.Port == nil,
 		Identity: n.identity, Peers: n.peers, Sightings: n.sightings, Hints: hints, Logger: n.cfg.Logger,
 		Hooks: bootstrap.Hooks{
 			Bootstrap: n.members.Bootstrap, Begin: n.begin, AskLeader: n.members.AskLeader, Member: n.members.IsMember,

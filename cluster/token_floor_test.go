@@ -337,7 +337,7 @@ func startFleetIn(t *testing.T, years ...int) (all []*Node) {
 		n, err := openNode(Config{
 			ID: strconv.Itoa(i), DataDir: t.TempDir(), Listen: listed[i], ClusterKey: make([]byte, 32), Voters: 3,
 			Discover: func(context.Context) ([]string, error) { return listed, nil }, Wiring: h.wiring(),
-			BootstrapExpect: 1,
+			BootstrapExpect: 1, BootstrapWait: time.Millisecond,
 		}, testHooks{wallClock: func() api.WallTime { return startOf(year) }})
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = n.Abort() })

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -81,7 +82,10 @@ func TestAdviceWithoutServer(t *testing.T) {
 	kit.Large(t)
 	t.Parallel()
 	addresses := porttest.Addresses(t, 2)
-	member, err := cluster.Open(cluster.Config{ID: "a", DataDir: t.TempDir(), Listen: addresses[0], BootstrapExpect: 1})
+	member, err := cluster.Open(cluster.Config{
+		ID: "a", DataDir: t.TempDir(), Listen: addresses[0], BootstrapExpect: 1,
+		BootstrapWait: time.Millisecond,
+	})
 	require.NoError(t, err)
 	defer member.Abort()
 	waiting, err := cluster.Open(cluster.Config{ID: "b", DataDir: t.TempDir(), Listen: addresses[1], Join: addresses})

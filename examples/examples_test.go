@@ -137,7 +137,7 @@ func (p *process) signal(s syscall.Signal) {
 func serve(t *testing.T) (node *process, url string) {
 	t.Helper()
 	node = start(t, "lockd", "serve", "--node-id=n1", "--data-dir", t.TempDir(), "--listen=127.0.0.1:0",
-		"--bootstrap-expect=1")
+		"--bootstrap-expect=1", "--bootstrap-wait=1ms")
 	return node, "lockd://" + node.await("ready node=n1 listen=")
 }
 

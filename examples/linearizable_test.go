@@ -47,6 +47,7 @@ func openNodes(t *testing.T) (nodes []*server.Server) {
 	for i, address := range addresses {
 		node, err := server.Open(server.Config{Node: cluster.Config{
 			ID: fmt.Sprint("n", i+1), DataDir: t.TempDir(), Listen: address, Join: addresses, BootstrapExpect: 3,
+			BootstrapWait: time.Millisecond,
 		}})
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = node.Abort() })

@@ -37,6 +37,8 @@ type Config struct {
 	// and its locks exclude only its own goroutines, so Open fails if Client.Require asks for more
 	// than SurvivesClient. Do not derive Alone from an empty variable: in a deployment that has
 	// lost that variable, every replica would grant every lock.
+	//
+	// Without a DataDir, it refuses what any such fleet does: see Ephemeral.
 	Alone bool
 
 	// Key is the fleet's secret: at least 32 random bytes, such as the output of
@@ -97,8 +99,8 @@ type Config struct {
 	LeaveOnClose bool
 
 	// Ephemeral accepts that a fleet without a DataDir, or with LeaveOnClose, loses its state when
-	// all replicas stop. Without it, such a fleet refuses stored values, manual holds, and TTLs and
-	// holds that are longer than BootstrapWait: see [cluster.Config.Ephemeral].
+	// all replicas stop. Without it, such a fleet refuses stored values, detached locks, and TTLs
+	// and holds that are longer than BootstrapWait: see [cluster.Config.Ephemeral].
 	Ephemeral bool
 
 	// ID names this replica in listings. The default is the host name with a random suffix.

@@ -88,16 +88,15 @@ func TestFleetThatKeepsOrAcceptsTheLoss(t *testing.T) {
 	}
 }
 
-func TestAloneRefusesNothing(t *testing.T) {
+// Ephemeral accepts a lost history, but not a second attempt.
+func TestAloneKeepsTheLimitOnAttempts(t *testing.T) {
 	t.Parallel()
-	r, err := Open(t.Context(), Config{Alone: true})
+	r, err := Open(t.Context(), Config{Alone: true, Ephemeral: true})
 	require.NoError(t, err)
 	defer r.Close(t.Context())
 	spec := job.Spec{Schedule: "@yearly", TZ: "UTC", Window: 400 * 24 * time.Hour, Attempts: 1}
-	run, err := r.Client().Job("x", spec).Start(t.Context(), lockapi.StartOptions{})
-	require.NoError(t, err)
-	assert.NoError(t, run.Store(t.Context(), "v"))
-	assert.NoError(t, holdWithoutSession(t.Context(), &testReplica{Replica: r}))
+	_, err = r.Client().Job("x", spec).Start(t.Context(), lockapi.StartOptions{})
+	assert.ErrorContains(t, err, "might have used its attempts")
 }
 
 func TestSettingsThatContradictEachOther(t *testing.T) {

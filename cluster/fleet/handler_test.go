@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -77,8 +78,11 @@ func TestHandlersMountAlike(t *testing.T) {
 	require.NoError(t, err)
 	defer replica.Close(t.Context())
 	fixed, err := server.Open(server.Config{
-		Node: cluster.Config{ID: "a", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1},
-		Key:  []byte(testKey), PublicHandler: true,
+		Node: cluster.Config{
+			ID: "a", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1,
+			BootstrapWait: time.Millisecond,
+		},
+		Key: []byte(testKey), PublicHandler: true,
 	})
 	require.NoError(t, err)
 	defer fixed.Abort()

@@ -70,3 +70,27 @@ func TestRestoreEndsTheFirstWait(t *testing.T) {
 		})
 	}
 }
+
+//fault:restart-undoes-the-restores-wait
+func TestRestoresWaitSurvivesARestart(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newStrictFleet(t, withoutLeaveOnClose)
+		old := f.start(1)[0]
+		var saved bytes.Buffer
+		require.NoError(t, old.Admin().SaveSnapshot(f.context(), &saved))
+		f.crash(old)
+
+		config := f.list()
+		config.BootstrapWait, config.MinReplicas = time.Hour, 1
+		r := f.launch(config)
+		f.awaitWaiting(r, "leases can be valid")
+		done, err := r.Admin().RestoreSnapshot(f.context(), &saved, admin.Restore{})
+		require.NoError(t, err)
+		r.kill()
+
+		config.BootstrapWait = 0
+		began := time.Now()
+		f.token(f.launch(config))
+		assert.InDelta(t, done.Quiet.Seconds(), time.Since(began).Seconds(), 6)
+	})
+}

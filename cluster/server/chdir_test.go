@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -24,7 +25,10 @@ func TestPathsSurviveChdir(t *testing.T) {
 	}
 	admit("a")
 	s, err := Open(Config{
-		Node:       cluster.Config{ID: "a", DataDir: "data", Listen: "127.0.0.1:0", BootstrapExpect: 1},
+		Node: cluster.Config{
+			ID: "a", DataDir: "data", Listen: "127.0.0.1:0", BootstrapExpect: 1,
+			BootstrapWait: time.Millisecond,
+		},
 		PolicyFile: "policy", AuditFile: "audit",
 	})
 	require.NoError(t, err)

@@ -38,7 +38,8 @@ func startMembers(t *testing.T, n int) (servers []*Server) {
 	for i, address := range addresses {
 		node := cluster.Config{
 			ID: fmt.Sprint("n", i), DataDir: t.TempDir(), Listen: address, Join: addresses, BootstrapExpect: n,
-			Wiring: extras,
+			BootstrapWait: time.Millisecond,
+			Wiring:        extras,
 		}
 		s, err := Open(Config{Node: node, Key: fleetOf("a").Key, Client: lockapi.Options{TTL: time.Hour}})
 		require.NoError(t, err)

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
@@ -21,7 +22,10 @@ func Example() {
 	}
 	defer os.RemoveAll(dir)
 	s, err := server.Open(server.Config{
-		Node: cluster.Config{ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1},
+		Node: cluster.Config{
+			ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1,
+			BootstrapWait: time.Millisecond, // omit this outside a test
+		},
 	})
 	if err != nil {
 		log.Fatal(err)
@@ -47,7 +51,10 @@ func ExampleServer_Handler() {
 	}
 	defer os.RemoveAll(dir)
 	s, err := server.Open(server.Config{
-		Node: cluster.Config{ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1},
+		Node: cluster.Config{
+			ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1,
+			BootstrapWait: time.Millisecond, // omit this outside a test
+		},
 	})
 	if err != nil {
 		log.Fatal(err)

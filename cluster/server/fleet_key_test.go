@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -243,6 +244,7 @@ func TestFleetKeyRotation(t *testing.T) {
 		}
 		node := cluster.Config{
 			ID: fmt.Sprint("n", i), DataDir: dirs[i], Listen: addresses[i], Join: addresses, BootstrapExpect: 2,
+			BootstrapWait: time.Millisecond,
 		}
 		s, err := Open(Config{Node: node, Key: f.Key, OtherKeys: f.OtherKeys, Name: f.Name})
 		require.NoError(t, err)

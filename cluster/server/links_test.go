@@ -70,7 +70,8 @@ func startGray(t *testing.T, roundTrip time.Duration) (network *memnet.Network, 
 	for _, h := range hosts {
 		node := cluster.Config{
 			ID: h.id, DataDir: t.TempDir(), Listen: h.address, Join: addresses, BootstrapExpect: 3,
-			Wiring: wiring.Extras{Network: h, Clock: bubble.Clock},
+			BootstrapWait: time.Millisecond,
+			Wiring:        wiring.Extras{Network: h, Clock: bubble.Clock},
 		}
 		s, err := Open(Config{PublicHandler: true, Node: node, Key: fleetOf("a").Key})
 		require.NoError(t, err)

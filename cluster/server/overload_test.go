@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -18,6 +19,7 @@ import (
 func TestFloodIsAFinding(t *testing.T) {
 	config := cluster.Config{
 		ID: "a", DataDir: t.TempDir(), Listen: porttest.Address(t), BootstrapExpect: 1, ClusterKey: porttest.ClusterKey(),
+		BootstrapWait: time.Millisecond,
 	}
 	s, err := Open(Config{PublicHandler: true, Node: config})
 	require.NoError(t, err)

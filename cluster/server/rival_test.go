@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -39,6 +40,7 @@ func TestRivalsReportEachOther(t *testing.T) {
 	for _, id := range []string{"a", "b"} {
 		configs[id] = &cluster.Config{
 			ID: id, DataDir: t.TempDir(), Listen: porttest.Address(t), BootstrapExpect: 1, ClusterKey: key,
+			BootstrapWait: time.Millisecond,
 		}
 		open(id)
 	}

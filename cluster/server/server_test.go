@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -42,7 +43,7 @@ func alone(t *testing.T, c Config) Config {
 	c.Node.ID = "n1"
 	c.Node.DataDir = t.TempDir()
 	c.Node.Listen = "127.0.0.1:0"
-	c.Node.BootstrapExpect = 1
+	c.Node.BootstrapExpect, c.Node.BootstrapWait = 1, time.Millisecond
 	return c
 }
 

@@ -32,6 +32,7 @@ func TestCommandsWarnAboutTheirCertificate(t *testing.T) {
 	defer own.Close()
 	s, err := server.Open(server.Config{Node: cluster.Config{
 		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, Credentials: own,
+		BootstrapWait: time.Millisecond,
 	}})
 	require.NoError(t, err)
 	defer s.Abort()

@@ -29,7 +29,8 @@ func TestFleetKeyAlone(t *testing.T) {
 		return c
 	}
 	const variables, flags = "LOCKD_FLEET_NAME=prod LOCKD_FLEET_KEY=" + key, " --fleet-key-file key --fleet-name prod"
-	serve := "serve --node-id a --data-dir data --bootstrap-expect 1 --log-level debug --listen " + address
+	serve := "serve --node-id a --data-dir data --bootstrap-expect 1 --bootstrap-wait 1ms --log-level debug --listen " +
+		address
 	var log kit.LogBuffer
 	node := command("", serve+flags)
 	node.Stderr = &log

@@ -18,8 +18,9 @@ func TestHangupWithoutTerminal(t *testing.T) {
 	kit.Large(t)
 	t.Parallel()
 	for began, args := range map[string][]string{
-		"ready node=a listen=": {"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--bootstrap-expect", "1"},
-		"ready endpoints=":     {"dev"},
+		"ready node=a listen=": {"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--bootstrap-expect", "1",
+			"--bootstrap-wait=1ms"},
+		"ready endpoints=": {"dev"},
 	} {
 		cmd := exec.Command("lockd", append(args, "--listen", "127.0.0.1:0")...)
 		cmd.Stderr, cmd.SysProcAttr = io.Discard, &syscall.SysProcAttr{Setsid: true}
@@ -36,8 +37,9 @@ func TestClosedLogPipe(t *testing.T) {
 	kit.Large(t)
 	t.Parallel()
 	for began, args := range map[string][]string{
-		"ready node=a listen=": {"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--bootstrap-expect", "1"},
-		"ready endpoints=":     {"dev"},
+		"ready node=a listen=": {"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--bootstrap-expect", "1",
+			"--bootstrap-wait=1ms"},
+		"ready endpoints=": {"dev"},
 	} {
 		reader, log, err := os.Pipe()
 		require.NoError(t, err)
@@ -56,7 +58,8 @@ func TestHangupOfTerminal(t *testing.T) {
 	kit.Large(t)
 	t.Parallel()
 	c := console.New(t, "dash")
-	c.Type("lockd serve --node-id a --data-dir " + t.TempDir() + " --listen 127.0.0.1:0 --bootstrap-expect 1 &\n")
+	c.Type("lockd serve --node-id a --data-dir " + t.TempDir() +
+		" --listen 127.0.0.1:0 --bootstrap-expect 1 --bootstrap-wait 1ms &\n")
 	c.Await("ready node=a")
 	c.Type("kill -HUP $!; wait $!\n")
 	c.Await("msg=stopped")

@@ -66,7 +66,7 @@ func TestInvalidFlagValues(t *testing.T) {
 func TestRedisBackendRejectsNode(t *testing.T) {
 	t.Parallel()
 	node, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
-		"--bootstrap-expect", "1")
+		"--bootstrap-expect", "1", "--bootstrap-wait=1ms")
 	client, err := lockapi.Open(t.Context(), "redis://"+awaitLine(t, lines, "ready node=a listen="), lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
@@ -86,7 +86,7 @@ func TestEtcdBackendRejectsNode(t *testing.T) {
 	kit.Large(t)
 	t.Parallel()
 	node, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
-		"--bootstrap-expect", "1")
+		"--bootstrap-expect", "1", "--bootstrap-wait=1ms")
 	address := awaitLine(t, lines, "ready node=a listen=")
 	for _, prefix := range []string{"", "?prefix=team/"} {
 		client, err := lockapi.Open(t.Context(), "etcd://"+address+prefix, lockapi.Options{})

@@ -32,7 +32,7 @@ func TestNotify(t *testing.T) {
 		t.Setenv("NOTIFY_SOCKET", name)
 		var log bytes.Buffer
 		node, lines := lockdTo(t, &log, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
-			"--bootstrap-expect", nodes, "--pprof", "127.0.0.1:0")
+			"--bootstrap-expect", nodes, "--bootstrap-wait=1ms", "--pprof", "127.0.0.1:0")
 		heard := func() string {
 			b := make([]byte, 100)
 			_ = conn.SetReadDeadline(time.Now().Add(time.Minute))
@@ -68,7 +68,7 @@ func TestNotify(t *testing.T) {
 // --pprof must be on loopback, and NOTIFY_SOCKET a socket.
 func TestServeRefusesBadAddresses(t *testing.T) {
 	args := []string{"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
-		"--bootstrap-expect", "1"}
+		"--bootstrap-expect", "1", "--bootstrap-wait=1ms"}
 	out, err := exec.Command("lockd", append(args, "--pprof", "192.0.2.1:6060")...).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "must be HOST:PORT on loopback") {
 		t.Errorf("got %v\n%s\nwant a text with %q", err, out, "must be HOST:PORT on loopback")

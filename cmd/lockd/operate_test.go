@@ -16,7 +16,7 @@ func TestOperatorErrorHints(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
 	_, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", data, "--listen", "127.0.0.1:0",
-		"--bootstrap-expect", "1")
+		"--bootstrap-expect", "1", "--bootstrap-wait=1ms")
 	endpoint := awaitLine(t, lines, "ready node=a listen=")
 	file := filepath.Join(t.TempDir(), "backup")
 	run := func(line string) ([]byte, error) {

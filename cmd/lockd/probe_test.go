@@ -32,7 +32,7 @@ func TestProbe(t *testing.T) {
 	for name, more := range map[string][]string{"plain text": nil, "TLS": secure} {
 		settings := append([]string{"serve", "--node-id", "a", "--data-dir", filepath.Join(t.TempDir(), "data"),
 			"--advertise", "localhost:7600",
-			"--bootstrap-expect", "1", "--log-level", "error"}, more...)
+			"--bootstrap-expect", "1", "--bootstrap-wait=1ms", "--log-level", "error"}, more...)
 		node, lines := lockd(t, append(settings, "--listen", "127.0.0.1:0")...)
 		settings = append(settings, "--probe", "--listen", awaitLine(t, lines, "ready node=a listen="))
 		if code, said := probe(settings); code != 0 || said != "ready\n" {

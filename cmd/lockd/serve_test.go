@@ -24,7 +24,7 @@ import (
 func TestServe(t *testing.T) {
 	t.Parallel()
 	args := []string{"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
-		"--advertise", "localhost:7600", "--bootstrap-expect", "1", "--log-level", "error"}
+		"--advertise", "localhost:7600", "--bootstrap-expect", "1", "--bootstrap-wait=1ms", "--log-level", "error"}
 	last := 0
 	for range 2 {
 		node, lines := lockd(t, args...)
@@ -50,7 +50,8 @@ func TestServeLog(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		var log bytes.Buffer
 		node, lines := lockdTo(t, &log, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
-			"--advertise", "a.example:7600", "--bootstrap-expect", "1", "--cluster-key-file", key, "--insecure",
+			"--advertise", "a.example:7600", "--bootstrap-expect", "1",
+			"--bootstrap-wait=1ms", "--cluster-key-file", key, "--insecure",
 			"--external-url", "https://proxy.example")
 		address := awaitLine(t, lines, "ready node=a listen=")
 		for host, want := range map[string]int{
@@ -84,6 +85,7 @@ func TestServeLog(t *testing.T) {
 func TestServeRefusesAnotherID(t *testing.T) {
 	t.Parallel()
 	args := []string{"serve", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0", "--bootstrap-expect", "1",
+		"--bootstrap-wait=1ms",
 		"--log-level", "error", "--node-id"}
 	node, lines := lockd(t, append(args, "a")...)
 	awaitLine(t, lines, "ready ")
@@ -127,7 +129,7 @@ func TestRedisPassword(t *testing.T) {
 		"identities: [{name: redis, auth-tokens: [%s], rules: [{prefix: '', rights: [acquire]}]}]\n",
 		strings.Fields(printed.String())[1]), 0o600))
 	node, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
-		"--bootstrap-expect", "1", "--policy", policy)
+		"--bootstrap-expect", "1", "--bootstrap-wait=1ms", "--policy", policy)
 	client, err := net.Dial("tcp", awaitLine(t, lines, "ready node=a listen="))
 	require.NoError(t, err)
 	defer client.Close()

@@ -23,7 +23,7 @@ func TestIgnoredSignalsStayIgnored(t *testing.T) {
 	}{
 		"serve": {"ready node=a listen=", []string{"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen",
 			"127.0.0.1:0",
-			"--bootstrap-expect", "1", "--log-level", "error"}},
+			"--bootstrap-expect", "1", "--bootstrap-wait=1ms", "--log-level", "error"}},
 		"dev": {"ready endpoints=", []string{"dev", "--listen", "127.0.0.1:0"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -105,6 +105,7 @@ func textNode(t *testing.T, flags ...string) (endpoint string) {
 	})
 	lockdTo(t, log, append([]string{
 		"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0", "--bootstrap-expect", "1",
+		"--bootstrap-wait=1ms",
 		"--log-level", "debug",
 	}, flags...)...)
 	// A node that awaits a backup prints no "ready" line.

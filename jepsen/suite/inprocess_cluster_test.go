@@ -126,7 +126,8 @@ func (c *virtualCluster) start(n *virtualNode) {
 	var err error
 	n.Server, err = server.Open(server.Config{Insecure: true, Node: embedded.Config{
 		ID: n.id, DataDir: n.dir, Listen: n.address, Join: c.addresses, BootstrapExpect: len(c.nodes),
-		ClusterKey: c.key, Logger: slog.New(slog.DiscardHandler),
+		BootstrapWait: time.Millisecond,
+		ClusterKey:    c.key, Logger: slog.New(slog.DiscardHandler),
 		SnapshotBytes: 16 << 10, TrailingLogs: 32, // a node needs a snapshot after a fault
 		Wiring: wiring.Extras{Network: n.host, Clock: bubble.Clock},
 	}})

@@ -138,6 +138,9 @@ type Restore struct {
 	// Force restores into a cluster that has been used. It must still have no locks, values, jobs
 	// or etcd keys.
 	Force bool
+	// Ephemeral accepts that a fleet without data directories loses the backup's values and long
+	// holds when all its replicas stop. Without it, such a fleet refuses a backup that has any.
+	Ephemeral bool
 }
 
 // Restored is the result of a restore.

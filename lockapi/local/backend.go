@@ -48,7 +48,7 @@ type Backend struct {
 	outages outage.Reporter
 
 	// See forget.go.
-	ephemeral bool               // its user accepts the loss of stored values
+	ephemeral bool               // its user accepts what a reboot loses
 	uptime    func() api.Instant // of the host
 
 	mu      sync.Mutex // guards the fields below; taken after the order lock, never before
@@ -151,6 +151,9 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (r api.Result, _ error)
 	}
 	if !c.Op.ClientMaySend() && c.Op != api.OpRead { // only nodes may send it
 		return api.Result{Status: api.StatusLevel}, nil
+	}
+	if refusal := b.checkKept(&c); refusal.Status != 0 {
+		return refusal, nil
 	}
 	backend.Admit(&c, schedule.Evaluate, backend.HostClock)
 	if c.Op == api.OpOpen {

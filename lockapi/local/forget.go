@@ -10,17 +10,40 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job/schedule"
+	"github.com/lockd-io/lockd/lockapi/plumbing/lasting"
 )
 
 var _ backend.Forgetter = (*Backend)(nil)
+
+// reboot describes what a directory accepts. No holder on this host survives a reboot, and that
+// takes longer than a short min hold.
+var reboot = lasting.Place{
+	Keeps: api.Duration(backend.DefaultTTL), Bound: "that a reboot takes",
+	Advice: "local:// loses its state when the host reboots: use a cluster with a DataDir, " +
+		"or accept that with ephemeral=true in the URL",
+}
 
 // Forgets implements backend.Forgetter.
 func (b *Backend) Forgets() string {
 	if b.ephemeral {
 		return ""
 	}
-	return "local:// loses its values when the host reboots: use a cluster with a DataDir, " +
-		"or accept that with ephemeral=true in the URL"
+	return reboot.Advice
+}
+
+// checkKept returns a refusal if a valid command begins something that must outlast a reboot. A
+// session never must, whatever its TTL: its process ends with the host.
+func (b *Backend) checkKept(c *api.Command) (refusal api.Result) {
+	claim := lasting.Of(c, nil)
+	//fault:local-accepts-what-it-forgets true
+	if b.ephemeral || claim.Kind == lasting.TTL {
+		return refusal
+	}
+	if why := reboot.Refusal(claim); why != "" {
+		refusal.Status = api.StatusLevel
+		refusal.SetAdvice(why)
+	}
+	return refusal
 }
 
 // doLimited executes an admitted tick with a limit on attempts. A directory in /run cannot tell a

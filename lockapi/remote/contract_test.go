@@ -62,7 +62,7 @@ func startCluster(t *testing.T, addresses []string, configure func(*cluster.Conf
 	for i, address := range addresses {
 		c := cluster.Config{
 			ID: fmt.Sprint("n", i), DataDir: t.TempDir(), Listen: address,
-			Join: addresses, BootstrapExpect: len(addresses),
+			Join: addresses, BootstrapExpect: len(addresses), BootstrapWait: time.Millisecond,
 		}
 		configure(&c)
 		s, err := server.Open(server.Config{Node: c})

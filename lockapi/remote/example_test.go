@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
@@ -23,6 +24,7 @@ func Example() {
 	node, err := server.Open(server.Config{
 		Node: cluster.Config{
 			ID: "n1", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1,
+			BootstrapWait: time.Millisecond, // omit this outside a test
 		},
 	})
 	if err != nil {

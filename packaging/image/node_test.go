@@ -17,7 +17,9 @@ func (i *unpacked) volume(t *testing.T) string {
 }
 
 func alone(more ...string) []string {
-	return append([]string{"LOCKD_NODE_ID=n1", "LOCKD_LISTEN=127.0.0.1:7600", "LOCKD_BOOTSTRAP_EXPECT=1"}, more...)
+	return append([]string{
+		"LOCKD_NODE_ID=n1", "LOCKD_LISTEN=127.0.0.1:7600", "LOCKD_BOOTSTRAP_EXPECT=1", "LOCKD_BOOTSTRAP_WAIT=1ms",
+	}, more...)
 }
 
 // testAlone checks that a node running as PID 1 serves, leaves no process behind, shuts down

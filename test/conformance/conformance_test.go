@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 func startNode(t *testing.T) Suite {
 	t.Helper()
 	s, err := server.Open(server.Config{Node: cluster.Config{
-		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1,
+		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, BootstrapWait: time.Millisecond,
 	}})
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, s.Close(context.Background())) })

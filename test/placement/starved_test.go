@@ -27,7 +27,7 @@ func TestMain(m *testing.M) { servers.MainOrReplica(m, greedyApplication) }
 
 func openNode(id, dir, address string, all []string) (*cluster.Node, error) {
 	return cluster.Open(cluster.Config{
-		ID: id, DataDir: dir, Listen: address, Join: all, BootstrapExpect: len(all),
+		ID: id, DataDir: dir, Listen: address, Join: all, BootstrapExpect: len(all), BootstrapWait: time.Millisecond,
 	})
 }
 

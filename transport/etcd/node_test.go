@@ -54,7 +54,7 @@ func startNodes(t testing.TB, n int) []*testNode {
 	nodes, key := make([]*testNode, n), porttest.ClusterKey()
 	for i := range n {
 		node := startNode(t, ports[i], cluster.Config{
-			ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Join: join, BootstrapExpect: n,
+			ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Join: join, BootstrapExpect: n, BootstrapWait: time.Millisecond,
 			Wiring:     wiring.Extras{Port: ports[i]},
 			ClusterKey: key,
 		})

@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -16,7 +17,10 @@ import (
 
 func configWith(t *testing.T, p mirror.Protocol) server.Config {
 	return server.Config{
-		Node:      cluster.Config{ID: "a", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1},
+		Node: cluster.Config{
+			ID: "a", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1,
+			BootstrapWait: time.Millisecond,
+		},
 		Protocols: []server.Protocol{p}, PublicHandler: true,
 	}
 }

@@ -22,7 +22,10 @@ func Example() {
 	}
 	defer os.RemoveAll(dir)
 	s, err := server.Open(server.Config{
-		Node:      cluster.Config{ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1},
+		Node: cluster.Config{
+			ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1,
+			BootstrapWait: time.Millisecond, // omit this outside a test
+		},
 		Protocols: []server.Protocol{resp.Protocol{}},
 	})
 	if err != nil {

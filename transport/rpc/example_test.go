@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -34,7 +35,10 @@ func Example() {
 	}
 	defer os.RemoveAll(dir)
 	s, err := server.Open(server.Config{
-		Node:         cluster.Config{ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1},
+		Node: cluster.Config{
+			ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1,
+			BootstrapWait: time.Millisecond, // omit this outside a test
+		},
 		RegisterGRPC: registerGreeter,
 	})
 	if err != nil {

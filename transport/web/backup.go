@@ -125,9 +125,11 @@ func parseRestore(rawQuery string) (o admin.Restore, err error) {
 			o.NoBackup, err = strconv.ParseBool(values[0])
 		case "force":
 			o.Force, err = strconv.ParseBool(values[0])
+		case "ephemeral":
+			o.Ephemeral, err = strconv.ParseBool(values[0])
 		default:
 			return o, fmt.Errorf("unknown parameter %.64q: use min_token, longest_ttl_ms, clients_stopped, "+
-				"no_backup or force", name)
+				"no_backup, force or ephemeral", name)
 		}
 		if err != nil || len(values) > 1 {
 			return o, fmt.Errorf("%s must occur once, with a valid value", name)

@@ -5,6 +5,7 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
@@ -18,7 +19,10 @@ func Example() {
 	}
 	defer os.RemoveAll(dir)
 	s, err := server.Open(server.Config{
-		Node:         cluster.Config{ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1},
+		Node: cluster.Config{
+			ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1,
+			BootstrapWait: time.Millisecond, // omit this outside a test
+		},
 		ExternalURLs: []string{"https://locks.example.com"},
 	})
 	if err != nil {

@@ -104,8 +104,8 @@ func routes() []route {
 			(*Server).changeMembers},
 		{"POST /v1/upgrade/finalize", `for operators: {"dry_run"}`, finalizeTimeout, (*Server).finalize},
 		{"POST /v1/backup", "for operators: returns a backup", copyTimeout, (*Server).saveBackup},
-		{restoreBackup, "for operators: the body is a backup: ?clients_stopped= &force= &longest_ttl_ms= &min_token= " +
-			"&no_backup=", copyTimeout, (*Server).restore},
+		{restoreBackup, "for operators: the body is a backup: ?clients_stopped= &ephemeral= &force= &longest_ttl_ms= " +
+			"&min_token= &no_backup=", copyTimeout, (*Server).restore},
 		{recoverFleet, `for operators: {"dead","lost","min_token","clients_stopped","longest_ttl_ms","dry_run"}`,
 			copyTimeout, (*Server).recoverFleet},
 		{"LOCK /v1/terraform/{name}", "state locking for the http backend of Terraform and OpenTofu", changeTimeout,

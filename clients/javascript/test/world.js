@@ -58,6 +58,7 @@ export function freeAddress() {
 /** Starts a cluster. It runs until the test process exits. */
 export function startNodes(addresses, ...flags) {
   const shared = ['--join', addresses.join(), '--bootstrap-expect', addresses.length];
+  shared.push('--bootstrap-wait', '1ms');
   return Promise.all(
     addresses.map((address, i) => startNode(address, ['--node-id', `n${i}`, ...shared, ...flags])),
   );

@@ -92,6 +92,7 @@ def start_node(node_id, address, cluster, flags):
         "listen": address,
         "join": ",".join(cluster),
         "bootstrap-expect": len(cluster),
+        "bootstrap-wait": "1ms",
         "log-level": "error",
         "audit-log": os.devnull,
     }

@@ -62,7 +62,7 @@ type Origin struct {
 	ClusterID string    `json:"cluster_id"`
 	Node      string    `json:"node"`
 	SavedAt   time.Time `json:"saved_at"` // that node's wall-clock time; informational only
-	// BootstrapWaitMS is a fleet's BootstrapWait, or 0 if unknown. Its clients can have taken
+	// BootstrapWaitMS is the cluster's BootstrapWait, or 0 if unknown. Its clients can have taken
 	// leases of that length since the backup, which a restore must outlast: see [Origin.Cover].
 	BootstrapWaitMS int64 `json:"bootstrap_wait_ms,omitempty"`
 }

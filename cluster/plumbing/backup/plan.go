@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
@@ -8,8 +9,10 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/lasting"
 )
 
 // longestTTLMax is the longest TTL of a session.
@@ -60,6 +63,25 @@ func PlanOf(old *fsm.State, o admin.Restore) Plan {
 		p.Keys++
 	}
 	return p
+}
+
+// Claims yields what the new cluster must keep, each with a description for an operator.
+func (p *Plan) Claims(yield func(what string, c lasting.Claim) bool) {
+	for _, h := range p.Holds {
+		claim := lasting.Claim{Kind: lasting.SessionlessHold, Lasts: cmp.Or(h.Lasts, lasting.Endless)}
+		if api.ParseDetached(h.Holder.Owner).KeyHash != "" {
+			claim = lasting.Of(&api.Command{Op: api.OpDetach}, nil)
+		}
+		if !yield("the hold of "+usertext.Quote(h.Name), claim) {
+			return
+		}
+	}
+	if p.Values > 0 && !yield("the backup's values", lasting.Claim{Kind: lasting.Value, Lasts: lasting.Endless}) {
+		return
+	}
+	if p.Keys > 0 {
+		yield("the backup's etcd keys", lasting.Claim{Kind: lasting.EtcdKey, Lasts: lasting.Endless})
+	}
 }
 
 // WithoutExpiry returns the holds that stay until they are released.

@@ -123,6 +123,9 @@ func (c *Client) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Re
 		"no_backup":       {strconv.FormatBool(o.NoBackup)},
 		"force":           {strconv.FormatBool(o.Force)},
 	}
+	if o.Ephemeral { // a node of 0.2.0 rejects the parameter
+		query.Set("ephemeral", "true")
+	}
 	q := request{path: "/v1/restore?" + query.Encode(), contentType: typeBackup}
 	if !o.NoBackup {
 		// A node that rejected the request in mid-upload would reset the connection, and its reason

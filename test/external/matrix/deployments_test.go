@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -70,8 +71,11 @@ func embeddedNode(t *testing.T) *deployment {
 	key, _, files := newKey(t)
 	address := porttest.Address(t)
 	s, err := server.Open(server.Config{
-		Node: cluster.Config{ID: "n1", DataDir: t.TempDir(), Listen: address, BootstrapExpect: 1},
-		Key:  key, Protocols: []server.Protocol{resp.Protocol{}, etcd.Protocol{}}, PublicHandler: true,
+		Node: cluster.Config{
+			ID: "n1", DataDir: t.TempDir(), Listen: address, BootstrapExpect: 1,
+			BootstrapWait: time.Millisecond,
+		},
+		Key: key, Protocols: []server.Protocol{resp.Protocol{}, etcd.Protocol{}}, PublicHandler: true,
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Abort() })

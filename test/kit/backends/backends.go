@@ -19,7 +19,7 @@ import (
 // Each runs a subtest with the URL of each backend.
 func Each(t *testing.T, test func(t *testing.T, url string)) {
 	t.Run("local", func(t *testing.T) { test(t, Local(t)) })
-	if hasServers {
+	if HasServers {
 		t.Run("redis", func(t *testing.T) { test(t, redistest.Start(t, false).URL()) })
 		t.Run("etcd", func(t *testing.T) {
 			test(t, "etcd://"+servers.StartEtcd(t, installed.Etcd("etcd"), 1).Nodes[0].Address)

@@ -2,4 +2,5 @@
 
 package backends
 
-const hasServers = true
+// HasServers reports whether the tests can start Redis and etcd.
+const HasServers = true

@@ -68,6 +68,7 @@ func (n *Node) DataDir() string { return n.Flag("--data-dir") }
 // Start starts a process, with extra flags for that process only. It does not wait for readiness.
 func (n *Node) Start(extra ...string) (err error) {
 	args := slices.Concat(n.Prefix, []string{n.Program}, n.Args, extra)
+	args = append(args, withoutFirstWait(n.Program, args)...)
 	cmd := exec.Command(args[0], args[1:]...)
 	atExit := func() {}
 	if n.Redirect != nil {

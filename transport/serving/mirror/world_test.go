@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -48,6 +49,7 @@ func newWorldAt(t *testing.T, r *redistest.Server, url string) *world {
 	w := &world{t: t, ctx: ctx, redis: r}
 	node, err := cluster.Open(cluster.Config{
 		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, Logger: log,
+		BootstrapWait: time.Millisecond,
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = node.Abort() })

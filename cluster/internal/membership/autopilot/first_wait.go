@@ -13,7 +13,7 @@ import "time"
 // Assumptions:
 //
 //   - It ends no wait that an operator's Claim or an Ending has set. Enforced by
-//     [State.waivableAfter]. A replica that restarts waives nothing.
+//     [State.waivableAfter], and across a restart by [decisions.store].
 //   - The grace period is in the log before Facts.Restored is set. Enforced by fsm.State.Restored.
 //   - That period covers the lost fleet's own BootstrapWait. Enforced by backup.Origin.Cover.
 //   - No lease is longer than that period. Left to the user: "After a restore" in

@@ -185,6 +185,7 @@ func (p *Pilot) with(f func(*State)) {
 type decisions struct {
 	cluster     member.ClusterID
 	awaiting    member.Ending
+	waivable    time.Duration // of awaiting
 	previous    member.Retirement
 	endings     []member.Ending
 	established bool
@@ -209,6 +210,7 @@ func decide(s *State, random func(n int) int) (d decisions) {
 	d.pause = s.Pause()
 	d.level, d.form = s.MayForm()
 	d.awaiting = s.Awaiting()
+	d.waivable = d.awaiting.Quiet - s.quietAfterRestore()
 	d.previous, d.endings, d.established = s.Retired, s.Endings, s.Established
 	if len(s.endings) > 0 {
 		d.ended = s.endings[0].Ending

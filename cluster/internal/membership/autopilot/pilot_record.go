@@ -23,7 +23,7 @@ func (c *Config) load(r *datadir.Record) {
 	//fault:restart-forgets-membership skip
 	c.Resumed = r.Cluster.Known()
 	//fault:restart-forgets-wait skip
-	c.Awaited = r.Awaited
+	c.Awaited, c.Waivable = r.Awaited, r.Waivable
 	c.Endings = r.Endings
 	//fault:restart-forgets-established skip
 	c.Established = r.Established
@@ -55,10 +55,11 @@ func (p *Pilot) save(ctx context.Context, d *decisions) error {
 func (d *decisions) store(r *datadir.Record) {
 	r.Previous, r.Endings = d.previous, d.endings
 	r.Established, r.Last = d.established, cmp.Or(d.cluster, r.Last)
-	// The wait shrinks in every round, which is not worth a write.
+	// The wait shrinks in every round, which is not worth a write. What is left of it after a
+	// restore can grow, as when the replica learns of an Ending.
 	if next := d.awaiting; next.Cluster != r.Awaited.Cluster || next.Lost != r.Awaited.Lost ||
-		(next.Quiet > 0) != (r.Awaited.Quiet > 0) {
-		r.Awaited = next
+		(next.Quiet > 0) != (r.Awaited.Quiet > 0) || next.Quiet-d.waivable > r.Awaited.Quiet-r.Waivable {
+		r.Awaited, r.Waivable = next, d.waivable
 	}
 	if !r.Cluster.Known() {
 		r.Seen = datadir.Sighting{Cluster: d.cluster}

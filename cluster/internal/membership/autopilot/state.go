@@ -44,7 +44,9 @@ type Config struct {
 	// Resumed means that the data directory already belonged to a cluster when the process started.
 	Resumed bool
 	// Awaited is what Awaiting last returned before the process started.
-	Awaited member.Ending
+	// Waivable is how much of that wait a restore ends.
+	Awaited  member.Ending
+	Waivable time.Duration
 	// Endings is the Pilot.Endings of the last replica that has left the data directory.
 	Endings []member.Ending
 	// Established means that MinReplicas have known of the directory's cluster.

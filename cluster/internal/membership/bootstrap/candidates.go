@@ -171,6 +171,8 @@ func (f *formation) waitingFor(now time.Duration) string {
 			"bootstrap-expect to its number of nodes"
 	case len(peers)+1 < f.expect:
 		return f.progress(now)
+	case f.tooEarly(now) != "":
+		return f.tooEarly(now)
 	case p == f.self.Ref:
 		return fmt.Sprintf("has %d of %d promises to form a cluster", len(f.promisedPeers(now))+1, f.expect)
 	case p != member.Ref{}:

@@ -50,6 +50,8 @@ type Options struct {
 	Alone  bool     // Config.BootstrapAlone
 	Await  bool     // Config.AwaitBackup
 	Bare   bool     // no server shares the port, so lockd commands cannot reach the node
+	// Wait is Config.BootstrapWait, or its default.
+	Wait time.Duration
 	// Passive means that the driver neither probes nor proposes. It waits until the node is
 	// admitted, or until Amend has given it initial members.
 	Passive   bool
@@ -84,7 +86,7 @@ func New(o Options) *Driver {
 		calls: make(map[string]bool), callErrors: make(map[string]error),
 		formation: newFormation(o.Identity.Record(), formationOptions{
 			boot: o.Peers.Boot, address: o.Peers.Address, level: o.Peers.MaxLevel, expect: o.Expect, newClusterID: clusterID,
-			join: o.Seeds, alone: o.Alone, awaitBackup: o.Await,
+			join: o.Seeds, alone: o.Alone, awaitBackup: o.Await, firstWait: o.Wait,
 		}),
 	}
 }
@@ -198,6 +200,7 @@ func (d *Driver) join(ctx context.Context, calls *sync.WaitGroup) error {
 		}
 	}
 	for due := time.Duration(0); ; {
+		isEarly := d.now() < d.Wait
 		ask, changed, err := d.decide()
 		switch {
 		case err != nil:
@@ -208,6 +211,9 @@ func (d *Driver) join(ctx context.Context, calls *sync.WaitGroup) error {
 		if changed || d.now() >= due {
 			interval := d.probeAll(ctx, calls, ask)
 			due = d.now() + interval
+			if isEarly {
+				due = min(due, d.Wait)
+			}
 			d.logStatus(d.Status())
 		}
 		if err := d.wait(ctx, due-d.now()); err != nil {

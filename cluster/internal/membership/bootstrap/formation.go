@@ -25,6 +25,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -63,6 +64,9 @@ import (
 //   - F7. A node neither bootstraps nor promises until all its Join addresses respond, except with
 //     BootstrapAlone or AwaitBackup (see seeds.go).
 //   - F8. Nor does it unless those addresses lead to E-1 other nodes, except with AwaitBackup.
+//   - F9. Nor does it until it has run for BootstrapWait, except with AwaitBackup. The empty nodes
+//     might replace a cluster whose clients still hold locks. That cluster has renewed no lease
+//     since the last of them started. Nothing is stored for this, and a member never waits.
 //
 // Liveness, if all nodes can reach each other: promises go to nodes that propose or have abdicated,
 // and abdications go to lower IDs. So the lowest proposer remains, and gets every promise that it
@@ -99,6 +103,7 @@ type formationOptions struct {
 	join         []string
 	alone        bool // do not wait for unresponsive join addresses
 	awaitBackup  bool // the cluster replaces a lost one
+	firstWait    time.Duration
 	started      time.Duration
 }
 
@@ -142,7 +147,7 @@ func (f *formation) step(now time.Duration) (next datadir.Record, ask []string) 
 	if _, found := f.cluster(now); found || f.remembered() != "" || f.silentSeeds(now) != nil { // F6, F7
 		return next, nil
 	}
-	if f.shortJoin(now) != "" { // F8
+	if f.shortJoin(now) != "" || f.tooEarly(now) != "" { // F8, F9
 		return next, nil
 	}
 	switch f.self.Promised {
@@ -176,6 +181,16 @@ func (f *formation) step(now time.Duration) (next datadir.Record, ask []string) 
 // replacesLostCluster reports whether any node has AwaitBackup, even if it is no initial member.
 func (f *formation) replacesLostCluster(now time.Duration) bool {
 	return f.awaitBackup || slices.ContainsFunc(f.contacted(now), func(s observation) bool { return s.AwaitBackup })
+}
+
+// tooEarly implements F9. It describes the wait, or returns "".
+func (f *formation) tooEarly(now time.Duration) string {
+	//fault:empty-nodes-grant-at-once true
+	if now >= f.started+f.firstWait || f.replacesLostCluster(now) {
+		return ""
+	}
+	return fmt.Sprintf("forms a new cluster %v after its start (BootstrapWait, --bootstrap-wait), "+
+		"because the clients of an earlier one might still hold locks", f.firstWait)
 }
 
 // mayPropose implements F1. Nodes with a lower ID that have promised to join another node do not
@@ -226,7 +241,7 @@ func (f *formation) promise(now time.Duration, r peers.NodeReport) (next datadir
 	if f.silentSeeds(now) != nil { // F7
 		return next, "has join addresses that do not respond"
 	}
-	if why := f.shortJoin(now); why != "" { // F8
+	if why := cmp.Or(f.shortJoin(now), f.tooEarly(now)); why != "" { // F8, F9
 		return next, why
 	}
 	switch {

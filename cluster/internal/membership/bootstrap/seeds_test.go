@@ -17,6 +17,22 @@ import (
 	"github.com/lockd-io/lockd/internal/dnscache"
 )
 
+// The proposer has waited long enough, but another initial member might have only just started.
+func TestYoungNodeNeitherBootstrapsNorPromises(t *testing.T) {
+	for _, awaitBackup := range []bool{false, true} {
+		for now, isOld := range map[time.Duration]bool{time.Minute - 1: false, time.Minute: true} {
+			f := testFormation("n1", "n1")
+			f.firstWait, f.awaitBackup = time.Minute, awaitBackup
+			f.observe(now, testReport("n4", "n1"))
+			f.observe(now, testReport("n5", "n1"))
+			next, _ := f.step(now)
+			require.Equal(t, isOld || awaitBackup, next.Cluster.Known())
+			_, refusal := f.promise(now, testReport("n0", "n0"))
+			require.Equal(t, isOld || awaitBackup, refusal == "", refusal)
+		}
+	}
+}
+
 // n1 has lost its disk, and has the promises of the new nodes n4 and n5.
 //
 //fault:silent-seed-ignored

@@ -41,7 +41,8 @@ anything. Then bootstrap the new cluster from empty data directories with
 "lockd serve --await-backup". Without that flag it would grant locks while old
 clients still hold theirs. A cluster that has ever been used needs --force, and
 must have no locks, values, etcd keys or jobs left (see "lockd jobs --all").
-No cluster accepts its own backup.
+No cluster accepts its own backup. A fleet without data directories refuses a
+backup with values or long holds, unless --ephemeral accepts their loss.
 
 Unless it is a fleet, an unused cluster stops granting even if FILE is
 unreadable, until a restore succeeds. With --await-backup it takes the backup's
@@ -97,6 +98,9 @@ func newSnapshotRestore() *cobra.Command {
 	addLeaseFlags(flags, &o)
 	flags.BoolVar(&o.Force, "force", false, "restore into a cluster that has been used, if it is empty now")
 	flags.Lookup("force").Annotations = map[string][]string{cli.TypedOnly: {}}
+	flags.BoolVar(&o.Ephemeral, "ephemeral", false,
+		"restore values and long holds into a fleet that loses them when all its replicas stop")
+	flags.Lookup("ephemeral").Annotations = map[string][]string{cli.TypedOnly: {}} // the variable is for serve
 	flags.StringArrayVar(&dropped, "drop-hold", nil,
 		"restore without the hold of this `name`, which cannot be carried; repeat it for each")
 	flags.Lookup("drop-hold").Annotations = map[string][]string{cli.TypedOnly: {}}

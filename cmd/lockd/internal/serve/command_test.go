@@ -22,7 +22,8 @@ func TestServeWithFlags(t *testing.T) {
 	output, stdout := io.Pipe()
 	command := Command()
 	command.SetArgs(strings.Fields(`--node-id a --data-dir d --listen 127.0.0.1:0 --advertise a.example:1 --insecure
-		--bootstrap-expect 1 --cluster-key-file key --external-url https://proxy.example --journal journal
+		--bootstrap-expect 1 --bootstrap-wait 1ms --cluster-key-file key
+		--external-url https://proxy.example --journal journal
 		--policy policy --audit-log audit`))
 	command.SetOut(stdout)
 	command.SetErr(io.Discard)

@@ -114,10 +114,10 @@ func Command() *cobra.Command {
 	cli.GroupFlags(command, []cli.FlagGroup{
 		{Title: "This node", Flags: "node-id data-dir log-store listen advertise moved external-url"},
 		{Title: "Configuration and checks", Flags: "config check probe"},
-		{Title: "Forming a cluster", Flags: "join bootstrap-expect bootstrap-alone await-backup"},
+		{Title: "Forming a cluster", Flags: "join bootstrap-expect bootstrap-wait bootstrap-alone await-backup"},
 		{
 			Title: "Automatic membership and upgrades",
-			Flags: "voters zone bootstrap-wait leave-on-close ephemeral auto-finalize",
+			Flags: "voters zone leave-on-close ephemeral auto-finalize",
 		},
 		{Title: "Leadership", Flags: "leader-priority heartbeat-timeout"},
 		{
@@ -148,6 +148,8 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 	flags.IntVar(&f.config.BootstrapExpect, "bootstrap-expect", 0, "bootstrap a new cluster of this many nodes")
 	flags.BoolVar(&f.config.BootstrapAlone, "bootstrap-alone", false,
 		"with --bootstrap-expect 1: bootstrap even if nodes in --join do not respond")
+	flags.DurationVar(&f.config.BootstrapWait, "bootstrap-wait", 0,
+		"a new cluster grants nothing for this long (default 10s; 1ms is only for tests)")
 	flags.BoolVar(&f.config.AwaitBackup, "await-backup", false,
 		"grant nothing until a lost cluster's backup is restored (see lockd snapshot restore)")
 	flags.BoolVar(&f.config.AutoFinalize, "auto-finalize", false,

@@ -14,8 +14,6 @@ func (f *serveFlags) addVoters(flags *pflag.FlagSet) {
 	flags.IntVar(&f.config.Voters, "voters", 0, "manage membership automatically, with this many voters: 1, 3, 5 or 7")
 	flags.StringVar(&f.config.Zone, "zone", "",
 		"with --voters: `NAME` of this node's failure domain, to spread the voters")
-	flags.DurationVar(&f.config.BootstrapWait, "bootstrap-wait", 0,
-		"with --voters: a new cluster grants nothing for this long (default 10s; less is only for tests)")
 	flags.BoolVar(&f.config.LeaveOnClose, "leave-on-close", false,
 		"with --voters: leave the cluster on SIGTERM (always without --data-dir)")
 	flags.BoolVar(&f.config.Ephemeral, "ephemeral", false,

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
@@ -38,7 +39,10 @@ func check(t *testing.T, err error) {
 func start(t *testing.T) (address string) {
 	t.Helper()
 	s, err := server.Open(server.Config{
-		Node:      cluster.Config{ID: "a", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1},
+		Node: cluster.Config{
+			ID: "a", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1,
+			BootstrapWait: time.Millisecond,
+		},
 		Protocols: []server.Protocol{etcd.Protocol{}},
 	})
 	check(t, err)

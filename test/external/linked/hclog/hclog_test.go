@@ -4,6 +4,7 @@ package hclog_test
 import (
 	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/evanphx/go-hclog-slog/hclogslog"
 	"github.com/hashicorp/go-hclog"
@@ -18,7 +19,7 @@ func TestNamesLevelsAndFieldsArrive(t *testing.T) {
 	var out kit.LogBuffer
 	logger := hclog.New(&hclog.LoggerOptions{Name: "app", Level: hclog.Info, Output: &out})
 	locks, err := server.Open(server.Config{Node: cluster.Config{
-		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1,
+		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, BootstrapWait: time.Millisecond,
 		Logger: slog.New(hclogslog.Adapt(logger.Named("lockd"))),
 	}})
 	require.NoError(t, err)
