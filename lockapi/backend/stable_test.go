@@ -15,7 +15,7 @@ import (
 
 // This package cannot import the backends, so the test finds their parameters in their source.
 func TestStableURLs(t *testing.T) {
-	parameter := regexp.MustCompile(`(?:key == |query\.Del\(|take\((?:query, )?)"([\w-]+)"`)
+	parameter := regexp.MustCompile(`(?:key == |query\.Del\(|take(?:Switch)?\((?:query, )?)"([\w-]+)"`)
 	golden.Names(t, "urls", func(w io.Writer) {
 		for scheme, name := range packages {
 			fmt.Fprintf(w, "%s:// is in %s%s\n", scheme, packageRoot, name)

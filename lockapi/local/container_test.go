@@ -30,7 +30,7 @@ func wantTry(t *testing.T, dir string, container []string, want string) {
 // directory.
 func wantShared(t *testing.T, dir string, container []string) {
 	t.Helper()
-	client, err := lockapi.Open(t.Context(), "local://"+dir, lockapi.Options{})
+	client, err := lockapi.Open(t.Context(), "local://"+dir+"?ephemeral=true", lockapi.Options{})
 	require.NoError(t, err)
 	held, err := client.Mutex("x").WithMinHold(time.Hour).TryAcquire(t.Context())
 	require.NoError(t, err)

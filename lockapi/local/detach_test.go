@@ -32,7 +32,7 @@ func TestDetachNeedsSecondLevel(t *testing.T) {
 		require.NoError(t, g.Release(ctx))
 	})
 	var ticket string
-	use(url+"?level=2", func(client *lockapi.Client) {
+	use(url+"?level=2&ephemeral=true", func(client *lockapi.Client) {
 		g, err := client.Mutex("x").TryAcquire(ctx)
 		require.NoError(t, err)
 		ticket, err = g.Detach(ctx, time.Hour)
@@ -46,7 +46,7 @@ func TestDetachNeedsSecondLevel(t *testing.T) {
 
 func TestNewDirectoryDetaches(t *testing.T) {
 	ctx := t.Context()
-	client, err := lockapi.Open(ctx, "local://"+t.TempDir(), lockapi.Options{})
+	client, err := lockapi.Open(ctx, "local://"+t.TempDir()+"?ephemeral=true", lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(ctx)
 	g, err := client.Mutex("x").TryAcquire(ctx)

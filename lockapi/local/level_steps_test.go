@@ -29,7 +29,7 @@ func withClient(t *testing.T, url string, use func(*lockapi.Client)) {
 // storeData leaves a value, a min hold and a job's run under a name. It returns the last token.
 func storeData(t *testing.T, url, name string) (last lockapi.Token) {
 	t.Helper()
-	withClient(t, url, func(client *lockapi.Client) {
+	withClient(t, url+"?ephemeral=true", func(client *lockapi.Client) {
 		g, err := client.Mutex(name).WithMinHold(time.Hour).TryAcquire(t.Context())
 		require.NoError(t, err)
 		require.NoError(t, g.StoreEphemeral(t.Context(), "value of "+name))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/redistest"
 	"github.com/lockd-io/lockd/test/kit/storetest"
 )
 
@@ -51,6 +52,7 @@ func TestACLUser(t *testing.T) {
 		t.Run(mode, func(t *testing.T) {
 			for _, s := range d.servers {
 				s.addUser(documentedACL(t, "~PREFIX"))
+				redistest.CreateCounter(s.client, "locks:")
 			}
 			as := func(password, prefix string) *lockapi.Client {
 				hosts, query, _ := strings.Cut(strings.TrimPrefix(d.url, "redis://"), "?")

@@ -36,11 +36,11 @@ func TestSplitKeyspaceIsRefused(t *testing.T) {
 	_, err = m.Acquire(ctx)
 	require.ErrorIs(t, err, lockapi.ErrUnsupported)
 	for _, shard := range shards {
-		assert.Empty(t, shard.Client.Keys(ctx, "*").Val())
+		assert.Equal(t, []string{"lockd:token"}, shard.Client.Keys(ctx, "*").Val(), "only the test's own key")
 	}
 
 	// These keep all keys on one server.
-	storetest.Hold(t, storetest.User(t, split+"?prefix={a}", longTTL).Mutex("x"))
+	storetest.Hold(t, storetest.User(t, split+"?prefix={a}&durable=true", longTTL).Mutex("x"))
 	storetest.Hold(t, storetest.User(t, "redis://"+redistest.ShardingProxy(t, shards[0]), longTTL).Mutex("x"))
 }
 

@@ -27,7 +27,7 @@ func TestLayoutGolden(t *testing.T) {
 		printHolds(t, w)
 		printQueue(t, w)
 
-		all := startServers(t, 3)
+		all := []*server{startNewServer(t), startNewServer(t), startNewServer(t)}
 		u := layoutUser(t, urlOf(all)+"&", "redlock")
 		storetest.Hold(t, u.Mutex("exclusive"))
 		storetest.Hold(t, u.All(lockapi.Shared("shared")))
@@ -40,17 +40,18 @@ func TestLayoutGolden(t *testing.T) {
 
 // layoutUser returns a process of its own. url ends with a separator for the next parameter.
 func layoutUser(t *testing.T, url, label string) *lockapi.Client {
-	return storetest.User(t, url+"prefix=app/", lockapi.Options{Label: label, TTL: 4 * time.Minute})
+	return storetest.User(t, url+"prefix=app/&durable=true", lockapi.Options{Label: label, TTL: 4 * time.Minute})
 }
 
 func printHolds(t *testing.T, w io.Writer) {
-	s := startServer(t)
+	s := startNewServer(t)
 	u := layoutUser(t, s.url()+"?", "a: label")
 	grants := []*lockapi.Grant{
 		storetest.Hold(t, u.Mutex("exclusive").WithMinHold(time.Hour)),
 		storetest.Hold(t, u.All(lockapi.Shared("shared")).WithMinHold(time.Hour)),
 		storetest.Hold(t, u.All(lockapi.Permits("semaphore", 2, 3)).WithMinHold(time.Hour)),
 	}
+	printKeys(t, w, "new counter", s.client)
 	printKeys(t, w, "held", s.client)
 	for _, g := range grants {
 		require.NoError(t, g.Release(t.Context()))
@@ -60,7 +61,7 @@ func printHolds(t *testing.T, w io.Writer) {
 
 func printOwners(t *testing.T, w io.Writer) {
 	const owner = "a: b"
-	s := startServer(t)
+	s := startNewServer(t)
 	both := layoutUser(t, s.url()+"?", "holder").All(lockapi.Exclusive("x"), lockapi.Shared("y"))
 	storetest.Hold(t, both.WithReentrantOwner(owner))
 	storetest.Queue(t, layoutUser(t, s.url()+"?", "waiter").Mutex("x").WithReentrantOwner(owner))
@@ -68,7 +69,7 @@ func printOwners(t *testing.T, w io.Writer) {
 }
 
 func printQueue(t *testing.T, w io.Writer) {
-	s, ctx := startServer(t), storetest.Context(t)
+	s, ctx := startNewServer(t), storetest.Context(t)
 	user := func(label string) *lockapi.Client { return layoutUser(t, s.url()+"?", label) }
 	awaitChannels := func(n int) {
 		kit.WaitFor(t, "the waiters have subscribed", func() bool {
@@ -97,7 +98,7 @@ func printQueue(t *testing.T, w io.Writer) {
 
 // printCluster uses a Cluster of one server: only the keys' names matter.
 func printCluster(t *testing.T, w io.Writer) {
-	s, ctx := startServer(t, "--cluster-enabled", "yes", "--cluster-port", freePort(t)), storetest.Context(t)
+	s, ctx := startNewServer(t, "--cluster-enabled", "yes", "--cluster-port", freePort(t)), storetest.Context(t)
 	require.NoError(t, s.client.ClusterAddSlotsRange(ctx, 0, 16383).Err())
 	kit.WaitFor(t, "the Cluster is up", func() bool {
 		return strings.Contains(s.client.ClusterInfo(ctx).Val(), "cluster_state:ok")
@@ -121,6 +122,9 @@ func printKeys(t *testing.T, w io.Writer, step string, servers ...*redis.Client)
 	var lines []string
 	for _, c := range servers {
 		for _, key := range c.Keys(ctx, "*").Val() {
+			if strings.HasSuffix(key, ":new") != (step == "new counter") { // it expires soon
+				continue
+			}
 			kind := c.Type(ctx, key).Val()
 			head := fmt.Sprintf("%s: %s %s expires=%t", step, kind, key, c.PTTL(ctx, key).Val() > 0)
 			if kind != "hash" {

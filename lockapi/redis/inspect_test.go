@@ -57,7 +57,7 @@ func TestForeignKeyIsNamed(t *testing.T) {
 	s.client.HSet(ctx, "app:cart", "total", 5)
 	log := make(lines, 100)
 	logger := slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	u := storetest.User(t, s.url()+"?prefix=app:", lockapi.Options{TTL: time.Minute, Logger: logger})
+	u := storetest.User(t, s.url()+"?prefix=app:&durable=true", lockapi.Options{TTL: time.Minute, Logger: logger})
 	l, err := u.Inspect(ctx, "cart")
 	require.NoError(t, err)
 	assert.Contains(t, l.Holders[0].Label, named)

@@ -106,13 +106,17 @@ func (s *server) mayGrant(ctx context.Context, key string, claim lasting.Claim) 
 // key. A request that has reached the server unjudged might have created another since.
 func (s *server) checkCounter(ctx context.Context, key string) error {
 	counter := s.prefix + counterKey + s.tagFor(key)
-	values, err := s.client.MGet(ctx, counter, counter+newCounter).Result()
-	if isDenial(err) { // an ACL that lists single keys can omit the second
-		return startError{"and its token counter cannot be checked", "allow the key " + counter + newCounter + " in the ACL"}
-	}
+	p := s.client.Pipeline()
+	exists, isNew := p.Exists(ctx, counter), p.Exists(ctx, counter+newCounter)
+	_, _ = p.Exec(ctx) // each command has its own error
+	switch {
+	case exists.Err() != nil:
+		return exists.Err()
+	case isNew.Err() != nil && !isDenial(isNew.Err()): // such an ACL keeps the scripts from setting it too
+		return isNew.Err()
 	//fault:redis-trusts-its-setting true
-	if err != nil || values[0] != nil && values[1] == nil {
-		return err
+	case exists.Val() == 1 && isNew.Val() == 0:
+		return nil
 	}
 	return startError{"without lockd's token counter", "that is normal for a new server, and otherwise it needs a volume"}
 }

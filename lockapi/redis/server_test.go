@@ -37,6 +37,14 @@ func startServer(t *testing.T, arguments ...string) *server {
 	return launch(t, append([]string{"--save", "", "--appendonly", "yes", "--appendfsync", "no"}, arguments...))
 }
 
+// startNewServer is startServer without a counter, for a test that lists the keys.
+func startNewServer(t *testing.T, arguments ...string) *server {
+	t.Helper()
+	s := startServer(t, arguments...)
+	s.client.Del(t.Context(), "lockd:token") // a Cluster refuses that, and has none
+	return s
+}
+
 // launch starts redis-server on a port of its own.
 func launch(t *testing.T, arguments []string) *server {
 	t.Helper()

@@ -3,6 +3,7 @@ package conformance
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -35,7 +36,7 @@ const gracePeriod = 30 * time.Second
 
 // graceCases take the longest, so they start first.
 func graceCases() []testCase {
-	return append(contractCases("grace-"), testCase{
+	return append(slices.Concat(contractCases("silence-"), contractCases("grace-")), testCase{
 		name: "grace-period", run: gracePeriodEnds, needs: []string{"election", "lost"}, ttl: time.Second, ownNode: true,
 		rule: "Work: the client resigns for a leader that was told to stop after the grace period, and frees no other lock",
 	})

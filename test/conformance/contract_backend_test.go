@@ -25,8 +25,8 @@ import (
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
-// Every library plays the contract table on every backend. The topic grace-forms is left out,
-// because each of its scenarios has a cluster's outage.
+// Every library plays the contract table on every backend. The topics grace-forms and
+// silence-forms are left out, because each of their scenarios has a cluster's outage.
 func TestContractOnBackends(t *testing.T) {
 	const python = "python3 ../../clients/python/tests/driver.py"
 	env := []string{backends.Path(t)}

@@ -183,7 +183,7 @@ func (p place) check(t *testing.T, ephemeral bool) {
 				err, cell := try(t, s, fmt.Sprint("name", count)), fmt.Sprintf("%v, %s, attempt %d", kind, way, i+1)
 				switch {
 				case slices.Contains(p.lacks, kind):
-					assert.Regexp(t, "(?i)not support|unsupported|needs a cluster", err, cell)
+					assert.Regexp(t, "(?i)not support|unsupported|need a cluster", err, cell)
 				case ephemeral, slices.Contains(p.keeps, kind):
 					assert.NoError(t, err, cell)
 				default:

@@ -97,7 +97,7 @@ func python(client, lock, use string) attempt {
 }
 
 func javascript(client, lock, use string) attempt {
-	return program("node", "-e", fmt.Sprintf(`const c = new (require(process.env.JS).Client)({%s});
+	return program("node", "-e", fmt.Sprintf(`const c = new (require(process.env.JS).Client)(undefined, {%s});
 		c.lock(process.env.NAME, {%s}).run(grant => %s).finally(() => c.close())`, client, lock, use))
 }
 

@@ -3,6 +3,7 @@
 package system
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -20,10 +21,14 @@ import (
 // debianPython is not whichever python3 comes first in PATH.
 const debianPython = "/usr/bin/python3 -B "
 
+const silenceCase = "silence-forms"
+
+var silence = flag.Bool("silence", false, "TestLanguages runs only "+silenceCase+", which waits for five minutes")
+
 // Every client library passes the conformance suite. It starts many processes, so it does not run
 // next to the tests that need the CPU for elections.
 func TestLanguages(t *testing.T) {
-	cases := conformance.Cases(nil)
+	cases := slices.DeleteFunc(conformance.Cases(nil), func(name string) bool { return (name == silenceCase) != *silence })
 	asyncioCases := cases
 	if testing.Short() {
 		cases = slices.DeleteFunc(cases, func(name string) bool {
@@ -40,7 +45,7 @@ func TestLanguages(t *testing.T) {
 	// every timeout would have an unknown outcome. It needs little CPU, so its parts run together.
 	t.Run("Go conforms", func(t *testing.T) {
 		driver := fmt.Sprintf("exec %q", servers.GoDriver(t))
-		var parts [3][]string
+		parts := make([][]string, min(3, len(cases)))
 		for i, name := range cases {
 			parts[i%len(parts)] = append(parts[i%len(parts)], name)
 		}
@@ -67,6 +72,9 @@ func TestLanguages(t *testing.T) {
 		{"asyncio's fake conforms", cases, []string{python + " --asyncio", "--fake"}},
 		{"JavaScript's fake conforms", cases, []string{javaScript, "--fake"}},
 	} {
+		if *silence && slices.Contains(run.args, "--fake") {
+			continue // the case does not apply to fakes
+		}
 		t.Run(run.name, func(t *testing.T) {
 			t.Parallel() // only with each other
 			wantConforms(t, run.cases, run.args...)

@@ -26,7 +26,7 @@ func TestUpgradeOfALocalDirectory(t *testing.T) {
 		return p
 	}
 	run(0, first, url, "run", "import", "--", first, "value", "import", "--set", "page 7", "--ephemeral")
-	run(0, first, url, "run", "--min-hold", "1h", "kept", "--", "true")
+	run(0, first, url+"?ephemeral=true", "run", "--min-hold", "1h", "kept", "--", "true")
 	run(3, first, url, "run", "--job", "nightly", "--keep-output", "nightly", "--", "sh", "-c", "echo no fuel; exit 3")
 
 	holder := start(t, exec.Command(first, "run", "--backend", url, "x", "--", "sh", "-c", "echo held; exec sleep 600"))

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"time"
 
@@ -67,6 +68,10 @@ func redisWaitersTable(e *bench.Env, now, earlier *build) bench.Table {
 	cases := func(ctx context.Context) (all []bench.Case, _ error) {
 		// Without that file, the URL would need ephemeral=true, which an earlier commit can reject.
 		server, err := e.Start(ctx, bench.Redis("--appendonly", "yes", "--appendfsync", "no"))
+		if err == nil { // a new server grants nothing at first
+			url := "redis://" + server.Endpoints()
+			err = exec.CommandContext(ctx, now.binary, "run", "--backend", url, "first", "--", "true").Run()
+		}
 		add := func(name string, flags ...string) {
 			flags = append(flags, "--streams", "4", "--backend", "redis://"+server.Endpoints())
 			t := trial{measure: func(ctx context.Context, b *build) ([]float64, error) {

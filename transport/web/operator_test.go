@@ -123,7 +123,7 @@ func TestFinalizeSaysWhetherItWasSent(t *testing.T) {
 
 func TestRestore(t *testing.T) {
 	large := strings.Repeat("x", usage.RequestBytesMax+usage.RequestBytesMax/8)
-	const defaults = "{MinToken:0 ClientsStopped:false LongestTTL:0s NoBackup:false Force:false}"
+	const defaults = "{MinToken:0 ClientsStopped:false LongestTTL:0s NoBackup:false Force:false Ephemeral:false}"
 	for _, c := range []struct {
 		query, body string
 		headers     []string
@@ -133,9 +133,9 @@ func TestRestore(t *testing.T) {
 	}{
 		{body: large, status: 200, restored: fmt.Sprint(len(large), " ", defaults, " 10m0s")},
 		{
-			query: "min_token=3&clients_stopped=true&longest_ttl_ms=4&no_backup=true&force=true", status: 200,
+			query: "min_token=3&clients_stopped=true&longest_ttl_ms=4&no_backup=true&force=true&ephemeral=true", status: 200,
 			headers:  []string{headerTimeoutMillis, "3600000"},
-			restored: "0 {MinToken:3 ClientsStopped:true LongestTTL:4ms NoBackup:true Force:true} 1h0m0s",
+			restored: "0 {MinToken:3 ClientsStopped:true LongestTTL:4ms NoBackup:true Force:true Ephemeral:true} 1h0m0s",
 		},
 		{fails: backend.ErrUnavailable, status: 504, restored: "0 " + defaults + " 10m0s"}, // after some commands
 		{query: "longest_ttl=4", status: 400},

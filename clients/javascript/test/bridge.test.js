@@ -56,7 +56,7 @@ test('a value needs consent to its loss', async t => {
 });
 
 test('local:// hands a lock to another client', async t => {
-  const url = `local://${directory('/dev/shm')}`;
+  const url = `local://${directory('/dev/shm')}?ephemeral=true`;
   install();
   const [web, worker] = [clientOf(t, url), clientOf(t, url)];
   const ticket = await web.lock('a').run(grant => grant.detach({ maxHold: PATIENCE }));

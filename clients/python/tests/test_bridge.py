@@ -161,7 +161,7 @@ class BridgeTest(unittest.TestCase):
         with self.client(f"local://{self.dir}?level=1") as sender, sender.lock("a") as grant:
             self.assertRaisesRegex(lockd.Unsupported, "level=2", grant.detach, 600)
             grant.check()
-        url = f"local://{self.dir}?level=2"
+        url = f"local://{self.dir}?level=2&ephemeral=true"
         with self.client(url) as sender, sender.lock("a") as grant:
             ticket = grant.detach(10 * PATIENCE)
         worker = self.client(url)

@@ -43,7 +43,7 @@ func storeTickets(u *user, d *Data) {
 	u.worker = worker
 	endpoint := u.Address
 	if u.Directory != "" {
-		endpoint = "local://" + u.Directory
+		endpoint = "local://" + u.Directory + "?ephemeral=true"
 	}
 	_, err = worker.Connect(u.ctx, []string{endpoint}, workerTTL)
 	u.check(err)

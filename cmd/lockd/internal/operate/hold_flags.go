@@ -72,6 +72,9 @@ func (f *holdFlags) needsCluster(_ context.Context, b backend.Backend) error {
 	instead := "lockd run NAME -- sleep 2h holds a lock while it runs"
 	if b.Capabilities().MinHold {
 		instead += ", and lockd run --min-hold 2h NAME -- true holds it for exactly two hours"
+		if backend.Forgets(b) != "" {
+			instead += " if the URL has ephemeral=true"
+		}
 	}
 	return cli.Usagef("%s: manual holds need a cluster (--endpoints). Instead, %s", f, instead)
 }
