@@ -160,7 +160,7 @@ lockapi/plumbing/session/event.go:
 lockapi/plumbing/session/expire.go:
   - line: 'if s.held > 0 && now >= s.lease.Deadline() {'
     operator: '>='
-    reason: no grant is confirmed if none is held
+    reason: no grant is interrupted if none is held
   - line: 'func (h grantHeap) Less(i, k int) bool { return h[i].until < h[k].until }'
     operator: '<='
     reason: equal deadlines expire together
@@ -170,7 +170,7 @@ lockapi/plumbing/session/extend.go:
     operator: '<'
     reason: it would store the same deadline
 
-lockapi/plumbing/session/session.go:
+lockapi/plumbing/session/grant_state.go:
   - line: 'if s.validUntil(g) < s.renewals.nextCheck {'
     operator: '<='
     reason: the loop wakes at that time anyway

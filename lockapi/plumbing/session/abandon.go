@@ -66,8 +66,8 @@ func (s *Session) withdraw(ctx context.Context, a *pendingAcquire, why error) er
 	case a.grant == nil: // granted to another session
 		a.withdrawals++
 		s.releaseLater(orphanRelease{grant: a.result.Grant, withdraws: a})
-	case a.grant.cause == nil:
-		s.finish(a.grant, context.Canceled)
+	case a.grant.state.isLive():
+		s.endGrant(a.grant, context.Canceled)
 		a.withdrawals++
 		s.releaseLater(orphanRelease{grant: a.grant.id, withdraws: a})
 	default:

@@ -201,7 +201,7 @@ func (s *Session) handleResponse(a *pendingAcquire, r *api.Result) *Grant {
 	s.stopAwaitingResponse(a)
 	s.settle(a, r)
 	g := a.grant
-	if g != nil && (g.cause != nil || s.needsRenewal(g, now) || !s.hold(g, now)) {
+	if g != nil && (!g.state.isLive() || s.needsRenewal(g, now) || !s.deliver(g, now)) {
 		g = nil
 	}
 	s.unlock()
@@ -267,11 +267,11 @@ func (s *Session) granted(a *pendingAcquire, r *api.Result) {
 	s.grants[g.id] = g
 	switch early, lost := s.lostEarly[g.id]; {
 	case lost:
-		s.finish(g, early.cause)
+		s.endGrant(g, early.cause)
 	case s.over != nil:
-		s.finish(g, s.over)
+		s.endGrant(g, s.over)
 	case s.closing:
-		s.finish(g, backend.ErrClosed)
+		s.endGrant(g, backend.ErrClosed)
 	}
 }
 
@@ -291,7 +291,7 @@ func (s *Session) awaitGrant(ctx context.Context, a *pendingAcquire) (*Grant, er
 				return nil, errReclaimed
 			}
 			return nil, rejection(a)
-		case a.isSettled() && a.grant.cause != nil:
+		case a.isSettled() && !a.grant.state.isLive():
 			err := s.lostUndelivered(a)
 			s.unlock()
 			return nil, err
@@ -300,7 +300,7 @@ func (s *Session) awaitGrant(ctx context.Context, a *pendingAcquire) (*Grant, er
 		if a.isSettled() {
 			now := s.now()
 			renewed := asked >= 0 && s.lease.LastSent() >= asked
-			if (renewed || !s.needsRenewal(a.grant, now)) && s.hold(a.grant, now) {
+			if (renewed || !s.needsRenewal(a.grant, now)) && s.deliver(a.grant, now) {
 				s.unlock()
 				return a.grant, nil
 			}
@@ -308,7 +308,7 @@ func (s *Session) awaitGrant(ctx context.Context, a *pendingAcquire) (*Grant, er
 				asked = now
 			}
 			if s.deadlinePassed(a.grant, now, asked) {
-				s.finish(a.grant, fmt.Errorf("%w: its max hold expired before the response arrived", backend.ErrLost))
+				s.endGrant(a.grant, fmt.Errorf("%w: its max hold expired before the response arrived", backend.ErrLost))
 				s.releaseLater(orphanRelease{grant: a.grant.id})
 				s.unlock()
 				return nil, a.grant.cause

@@ -74,7 +74,7 @@ func (g *Grant) endWork() time.Duration {
 	defer s.unlock()
 	now := s.now()
 	s.expire(now)
-	if g.cause == nil {
+	if g.state.isLive() {
 		g.release.validUntil = s.validUntil(g)
 	}
 	return min(s.lease.Deadline()-now, s.ttl) / leaseShare
@@ -100,7 +100,7 @@ func (g *Grant) leaveOverdue() {
 	s := g.session
 	s.mu.Lock()
 	defer s.unlock()
-	if !g.release.over && len(s.pendingReleases) < pendingReleasesMax {
+	if g.state != stateReleased && len(s.pendingReleases) < pendingReleasesMax {
 		s.keepAheadOfClose(g)
 	}
 }
@@ -175,7 +175,7 @@ func (g *Grant) timeLeft() time.Duration {
 	s := g.session
 	s.mu.Lock()
 	defer s.unlock()
-	if g.cause != nil {
+	if !g.state.isLive() {
 		return 0
 	}
 	return max(s.validUntil(g)-s.now(), 0)

@@ -104,7 +104,7 @@ func (g *Grant) contextsLocked() *grantContexts {
 	if g.contexts == nil {
 		g.contexts = newGrantContexts(g.cause)
 	}
-	if g.cause == nil {
+	if g.state.isLive() {
 		g.contexts.until.Store(int64(g.session.validUntil(g)))
 	}
 	if !g.session.hasContexts {

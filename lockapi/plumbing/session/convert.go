@@ -73,14 +73,14 @@ func (g *Grant) upgrade(ctx context.Context, wait bool) (*Grant, error) {
 	case err == nil:
 		g.superseded()
 	case errors.Is(err, backend.ErrNotHeld):
-		s.finish(g, errGone)
+		s.endGrant(g, errGone)
 		if !errors.Is(g.cause, context.Canceled) { // unless it was released meanwhile
 			err = g.cause
 		}
 	case a.undone != nil:
 		g.upgradeAbandoned(a.undone)
 	case errors.Is(err, backend.ErrLost): // lost after it was granted
-		s.finish(g, err)
+		s.endGrant(g, err)
 	case a.withdrawn != nil:
 		g.upgradeAbandoned(a.withdrawn)
 	}
@@ -130,9 +130,9 @@ func (g *Grant) upgradeAbandoned(withdrawn <-chan struct{}) {
 		if g.upgrades.undecided == withdrawn {
 			g.upgrades.undecided = nil
 		}
-		ended := g.cause != nil
-		//fault:withdrawn-upgrade-releases-under-work s.retained[g.id] == nil -> true
-		if ended && !g.release.waits && s.retained[g.id] == nil {
+		ended := !g.state.isLive()
+		//fault:withdrawn-upgrade-releases-under-work !g.state.isRetained() -> true
+		if ended && g.release.mode() != releaseDeferred && !g.state.isRetained() {
 			s.releaseLater(orphanRelease{grant: g.id, used: true})
 		}
 		g.acceptRecalls() // a recall might have named the upgrade
@@ -197,8 +197,7 @@ func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
 func (g *Grant) superseded() {
 	g.session.endRetention(g)
 	g.stopEnclosing()
-	if g.cause == nil {
-		g.release.begun, g.release.over = true, true
-		g.session.finish(g, context.Canceled)
+	if g.state.isLive() {
+		g.session.replace(g, context.Canceled)
 	}
 }

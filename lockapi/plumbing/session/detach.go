@@ -231,10 +231,7 @@ func (s *Session) endDetach(ctx context.Context, d *pendingDetach, r *api.Result
 // detached ends a grant that a detached hold has replaced. The service had it until then, so an
 // interruption no longer matters. mu must be held.
 func (g *Grant) detached() {
-	g.session.finish(g, errDetached)
-	g.session.endRetention(g)
-	g.cause = errDetached
-	g.release.begun, g.release.over = true, true
+	g.session.replace(g, errDetached)
 	g.stopEnclosing()
 	if g.contexts != nil {
 		g.contexts.workLoss = nil
@@ -270,7 +267,7 @@ func withdrawnDetachError(why error) error {
 func (s *Session) withdrawDetach(d *pendingDetach, cause error, frees bool) {
 	g := d.grant
 	s.removeDetach(d)
-	s.finish(g, cause)
+	s.endGrant(g, cause)
 	s.endRetention(g)
 	s.keepAheadOfClose(g)
 	// Not spawn: the hold outlives a session that has ended.
@@ -360,7 +357,7 @@ func (g *Grant) Unfinished(work context.Context) error {
 // Otherwise the hold stays for a redelivery. mu must be held.
 func (g *Grant) freesHold(why releaseReason) bool {
 	switch {
-	case !g.resumed, g.cause != nil, g.unused:
+	case !g.resumed, !g.state.isLive(), g.release.isVoid:
 		return false
 	case why == afterSuccess:
 		return g.contexts == nil || g.contexts.workLoss == nil

@@ -90,7 +90,7 @@ func TestDeadlinePassed(t *testing.T) {
 		{&Grant{until: 9 * deadline}, 2 * deadline, deadline, false, false}, // only the session's lease has ended
 	} {
 		s := &Session{lease: leaseUntil(2*deadline, test.credited)}
-		if passed, valid := s.deadlinePassed(test.g, test.now, deadline), s.hold(test.g, test.now); valid != test.valid ||
+		if passed, valid := s.deadlinePassed(test.g, test.now, deadline), s.deliver(test.g, test.now); valid != test.valid ||
 			passed != test.passed {
 			t.Errorf("until %d, at %d, credited %d: valid %t, passed %t", test.g.until, test.now, test.credited, valid, passed)
 		}
@@ -143,7 +143,7 @@ func TestWarningIsDue(t *testing.T) {
 		s.client.config.WarnBefore, s.client.config.OnWarning = before, func(Warning) {}
 		s.client.warnings.running = true // nothing is delivered
 		s.held, s.lease = 1, leaseUntil(end, 0)
-		s.grants = map[api.GrantID]*Grant{0: {confirmed: true, heapIndex: -1}}
+		s.grants = map[api.GrantID]*Grant{0: {state: stateValid, heapIndex: -1}}
 		s.warnIfDue(now)
 		if s.warned != due {
 			t.Errorf("warned at %v: %t", now, s.warned)

@@ -34,16 +34,6 @@ func (s *Session) expire(now time.Duration) {
 	}
 }
 
-// expireGrant ends a valid grant that the service might still have, because machine time stops
-// while there is no leader. Only a release would then free its lock.
-func (s *Session) expireGrant(g *Grant, cause error) {
-	if g.cause == nil {
-		s.finish(g, cause)
-		//fault:release-under-work s.retain -> s.releaseExpired
-		s.retain(g)
-	}
-}
-
 // holdDeadline returns the local time at which a grant's MaxHold ends. mu must be held.
 func (s *Session) holdDeadline(g *Grant) time.Duration {
 	// Only the first to end sees every sample. Its deadline is safe for all later ones.

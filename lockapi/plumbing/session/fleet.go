@@ -51,18 +51,16 @@ var ErrEnding = fmt.Errorf("%w: the fleet's last replica is stopping", backend.E
 // client might never learn, so the first event ends them all. mu must be held.
 func (s *Session) handleEnding() {
 	for _, g := range s.interrupted {
-		//fault:ending-grant-revived false
-		if isInterrupted(g.cause) {
-			g.cause = ErrEnding
-		}
+		//fault:ending-grant-revived skip
+		s.makeLossFinal(g, ErrEnding)
 	}
 	if s.held == 0 {
 		return
 	}
 	s.warnLost(ErrEnding)
 	for _, g := range s.grants {
-		if g.confirmed {
-			//fault:ending-grant-is-forgotten s.expireGrant -> s.finish
+		if g.state.isHeld() {
+			//fault:ending-grant-is-forgotten s.expireGrant -> s.endGrant
 			s.expireGrant(g, ErrEnding)
 		}
 	}

@@ -35,18 +35,16 @@ type Grant struct {
 	finishing atomic.Int32 // how many of them have returned, and are in Finish
 
 	// Guarded by Session.mu.
-	confirmed bool           // handed to the application
-	unused    bool           // discarded before the application saw it
-	recalled  bool           // wanted is closed
+	state     grantState
 	knownLost bool           // the program's latest news is that it is not valid
 	wanted    chan struct{}  // nil until Wanted is called
 	until     api.Instant    // end of its MaxHold, or 0
 	ends      time.Duration  // until on the local clock; it never decreases
 	heapIndex int            // index in Session.maxHolds, or -1
-	cause     error          // why it is not valid; context.Canceled after Release
+	cause     error          // why it is not live; context.Canceled after Release
 	contexts  *grantContexts // nil until they are needed
 	watch     *lossWatch     // nil without a hook
-	release   releaseState
+	release   releaseRecord
 	upgrades  upgradeState
 }
 
@@ -91,7 +89,7 @@ func (g *Grant) Valid() bool {
 	s.mu.Lock()
 	defer s.unlock()
 	s.expire(s.now())
-	return g.cause == nil
+	return g.state.isLive()
 }
 
 // wallTime converts a time on the lease clock to wall-clock time. It reads the lease clock last, so
@@ -231,7 +229,7 @@ func (g *Grant) Done() <-chan struct{} {
 		c.signal = c.current
 	}
 	signal, hasFired := c.signal, c.signal.cause != nil
-	if g.cause != nil {
+	if !g.state.isLive() {
 		s.tellToStop(g)
 	}
 	s.unlock()

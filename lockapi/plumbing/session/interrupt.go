@@ -27,7 +27,7 @@ func isInterrupted(err error) bool {
 // interrupt makes all of the application's grants fail their checks. mu must be held.
 func (s *Session) interrupt(cause error, now time.Duration) {
 	for _, g := range s.grants {
-		if !g.confirmed {
+		if !g.state.isHeld() {
 			continue
 		}
 		//fault:function-hides-interruption false
@@ -69,29 +69,4 @@ func (s *Session) reviveIfProven() {
 	if revived > 0 {
 		s.spawn(func() { s.client.config.Logger.Info("grants valid again", "count", revived) })
 	}
-}
-
-// revive undoes finish, unless the grant has ended meanwhile. mu must be held.
-func (s *Session) revive(g *Grant, now time.Duration) bool {
-	r := s.retained[g.id]
-	//fault:ended-grant-revived !isInterrupted(g.cause) -> false
-	//fault:told-leader-revived r.grace != nil -> false
-	if r == nil || !isInterrupted(g.cause) || r.grace != nil {
-		return false
-	}
-	if !s.hold(g, now) {
-		g.cause = errMaxHold
-		return false
-	}
-	g.cause = nil
-	s.revived++
-	s.grants[g.id] = g
-	if g.contexts != nil {
-		g.contexts.current = newPeriod()
-	}
-	close(r.changed)
-	r.changed = make(chan struct{})
-	s.awaitCheck(r)
-	g.acceptRecalls() // it has ignored those that arrived meanwhile
-	return true
 }

@@ -48,7 +48,7 @@ func (s *Session) tick(ctx context.Context, q *Request, wait bool, queued *bool)
 		return g, err
 	}
 	s.mu.Lock()
-	g.unused = true
+	g.release.isVoid = true
 	s.unlock()
 	g.reportInBackground(g.endRun(api.RunEnd{Result: api.RunNotStarted, Output: late.Error()}))
 	return nil, late

@@ -36,7 +36,7 @@ type term struct {
 
 // noteCheck records that the program learns now whether the grant is valid. mu must be held.
 func (g *Grant) noteCheck(now time.Duration) {
-	g.knownLost = g.cause != nil
+	g.knownLost = !g.state.isLive()
 	if t := g.term; t != nil {
 		//fault:slow-leader-is-resigned skip
 		t.longest = max(t.longest, now-t.checked)
@@ -61,7 +61,7 @@ func (s *Session) awaitCheck(r *retention) {
 func (s *Session) isSilent(r *retention) bool {
 	s.expire(s.now())
 	//fault:asking-leader-is-resigned r.grant.knownLost -> true
-	return s.retained[r.grant.id] == r && r.grant.cause == nil && r.grant.knownLost
+	return s.retained[r.grant.id] == r && r.grant.state.isLive() && r.grant.knownLost
 }
 
 // reportSilence runs after silenceQuiet, and waits for the rest of the period.
@@ -82,7 +82,7 @@ func (s *Session) resignIfSilent(r *retention, period time.Duration) {
 	s.mu.Lock()
 	isSilent := s.isSilent(r)
 	if isSilent {
-		s.finish(r.grant, errStopped)
+		s.endGrant(r.grant, errStopped)
 		s.releaseExpired(r.grant)
 	}
 	s.unlock()

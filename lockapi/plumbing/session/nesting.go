@@ -79,7 +79,7 @@ func (c chain) refs(to *Client) (all []api.GrantRef) {
 		case g == nil:
 			all = append(all, l.ref)
 		//fault:pending-release-encloses false
-		case g.release.background.Load(): // the service might still have it
+		case g.release.mode() == releaseInBackground: // the service might still have it
 		case g.session.client == to:
 			all = append(all, l.ref)
 		default:
@@ -93,7 +93,7 @@ func (c chain) refs(to *Client) (all []api.GrantRef) {
 func (c chain) markEnclosing(s *Session) {
 	for _, l := range c {
 		if g := l.grant; g != nil && g.session == s {
-			g.release.enclosed = true
+			g.release.isEnclosing = true
 		}
 	}
 }
@@ -166,7 +166,7 @@ func (s *Session) enclosingLocks(a *pendingAcquire) (held []api.LockSpec) {
 	var seen []*Grant // a chain can have a grant both from its context and from Within
 	for _, l := range a.within {
 		g := s.grants[l.ref.Grant]
-		if g == nil || g.cause != nil || slices.Contains(seen, g) {
+		if g == nil || !g.state.isLive() || slices.Contains(seen, g) {
 			continue
 		}
 		if own := g.ref(); l.ref == own || l.ref == own.Narrow() {

@@ -19,7 +19,7 @@ func (g *Grant) Wanted() <-chan struct{} {
 // reports one that has happened already. mu must be held.
 func (g *Grant) acceptRecalls() {
 	s := g.session
-	if g.wanted == nil || g.recalled || g.cause != nil || !s.client.capabilities.Recalls {
+	if g.wanted == nil || g.isRecalled() || !g.state.isLive() || !s.client.capabilities.Recalls {
 		return
 	}
 	s.spawn(func() {
@@ -44,8 +44,16 @@ func (s *Session) handleRecall(o *api.Outcome) {
 
 // notifyWanted closes the channel that Wanted has returned, once. mu must be held.
 func (g *Grant) notifyWanted() {
-	if !g.recalled {
-		g.recalled = true
+	if !g.isRecalled() {
 		close(g.wanted)
+	}
+}
+
+func (g *Grant) isRecalled() bool {
+	select {
+	case <-g.wanted:
+		return true
+	default:
+		return false
 	}
 }

@@ -6,34 +6,40 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A releaseState tracks a Release. Session.mu guards it.
-type releaseState struct {
-	begun bool
-	waits bool // deferred until an abandoned upgrade is withdrawn
-	late  bool // of an interrupted grant
-	over  bool
-	// overdue means that a caller has stopped waiting for the response.
-	overdue bool
-	// enclosed means that an acquire has been nested in the grant.
-	enclosed bool
-	// background means that Release has not waited for the response. It can be read without mu.
-	background atomic.Bool
-	validUntil time.Duration // the grant's deadline, if it was valid when its function returned
-	err        error         // the result
-	done       chan struct{} // closed when over; nil until a caller waits
+// A releaseMode says how the program's release is sent. It is set once, as the release begins.
+type releaseMode uint32
+
+const (
+	_                   releaseMode = iota // none has begun
+	releaseAwaited                         // by the caller, who waits for the response
+	releaseDeferred                        // likewise, but only once an abandoned upgrade is withdrawn
+	releaseLate                            // as that of an expired grant, because it was interrupted
+	releaseInBackground                    // without waiting: see pendingRelease
+)
+
+// A releaseRecord has the details of a grant's release. Session.mu guards it, except for the mode.
+type releaseRecord struct {
+	how         atomic.Uint32 // a releaseMode
+	isVoid      bool          // the program never saw the grant, so its min hold must not apply
+	isOverdue   bool          // a caller has stopped waiting for the response
+	isEnclosing bool          // an acquire has been nested in the grant
+	validUntil  time.Duration // the grant's deadline, if it was valid when its function returned
+	err         error         // the result
+	done        chan struct{} // closed with the result; nil until a caller waits
 }
 
+func (r *releaseRecord) mode() releaseMode        { return releaseMode(r.how.Load()) }
+func (r *releaseRecord) setMode(mode releaseMode) { r.how.Store(uint32(mode)) }
+
 // await returns a channel that is closed when a release that is not over yet ends.
-func (r *releaseState) await() <-chan struct{} {
+func (r *releaseRecord) await() <-chan struct{} {
 	if r.done == nil {
 		r.done = make(chan struct{})
 	}
@@ -53,55 +59,68 @@ func (g *Grant) releaseFor(ctx context.Context, why releaseReason) error {
 	s.mu.Lock()
 	now := s.now()
 	s.expire(now)
-	first, cause := g.cause == nil, g.cause
+	cause := g.cause
 	var workLoss error
 	if g.contexts != nil {
 		workLoss = g.contexts.workLoss
 	}
-	if isInterrupted(cause) && workLoss == nil && g.run == nil {
-		g.release.begun, g.release.late = true, true
-		s.releaseIfRetained(g)
-		g.stopEnclosing()
-	}
-	c := api.Command{Op: api.OpRelease, Grant: g.id, Void: g.unused, Frees: g.freesHold(why)}
+	c := api.Command{Op: api.OpRelease, Grant: g.id, Void: g.release.isVoid, Frees: g.freesHold(why)}
 	if g.run != nil {
 		c.Job = g.run.end
 	}
 	var started <-chan struct{}
-	if d := s.detachOf(g); d != nil && first {
-		first, g.release.begun = false, true
+	mustSend := false
+	switch d := s.detachOf(g); {
+	case g.state == stateInterrupted && workLoss == nil && g.run == nil:
+		s.releaseIfRetained(g)
+		s.beginRelease(g, releaseLate)
+		g.stopEnclosing()
+	case !g.state.isLive():
+	case d != nil:
 		s.withdrawDetach(d, context.Canceled, c.Frees)
+		s.beginRelease(g, releaseAwaited)
+	default:
+		mustSend, started = true, s.releaseLive(g, &c, now)
 	}
-	if first {
-		g.release.begun, g.release.waits = true, g.upgrades.undecided != nil
-		s.finish(g, context.Canceled)
-		if !g.release.waits && s.stampUrgent(&c) && s.client.config.BackgroundRelease && s.mayLeavePending(g) {
-			started = s.leavePending(g, &c, now)
-		}
-		//fault:close-overtakes-freeing-release false
-		if c.Frees {
-			s.keepAheadOfClose(g)
-		}
-	}
-	begun, late := g.release.begun, g.release.late
+	hasRelease := g.state.hasRelease()
 	s.unlock()
 	if started != nil {
 		<-started
 	}
 	switch {
-	case !begun && !errors.Is(cause, backend.ErrLost) && g.run == nil: // a close has released it
+	case !hasRelease && !errors.Is(cause, backend.ErrLost) && g.run == nil: // a close has released it
 		return nil
-	case !begun:
+	case !hasRelease:
 		g.releaseRetained()
 		return cause
-	case late:
+	case g.release.mode() == releaseLate:
 		return g.awaitLateRelease(ctx)
-	case g.release.background.Load():
+	case g.release.mode() == releaseInBackground:
 		return workLoss
-	case first:
+	case mustSend:
 		g.sendRelease(ctx, &c, now)
 	}
 	return cmp.Or(workLoss, g.awaitRelease(ctx))
+}
+
+// releaseLive ends a live grant for its release c, and numbers c if that needs no wait. For
+// started, see leavePending. mu must be held.
+func (s *Session) releaseLive(g *Grant, c *api.Command, now time.Duration) (started <-chan struct{}) {
+	s.endGrant(g, context.Canceled)
+	switch {
+	case g.upgrades.undecided != nil:
+		s.beginRelease(g, releaseDeferred)
+	case s.stampUrgent(c) && s.client.config.BackgroundRelease && s.mayLeavePending(g):
+		s.beginRelease(g, releaseInBackground)
+		started = s.leavePending(g, c, now)
+	default:
+		s.beginRelease(g, releaseAwaited)
+	}
+	//fault:close-overtakes-freeing-release false
+	if c.Frees {
+		s.keepAheadOfClose(g)
+	}
+	return started
 }
 
 // awaitLateRelease waits for the release of an interrupted grant, but not for a whole outage. The
@@ -169,14 +188,10 @@ func (g *Grant) released(r *api.Result, over error) {
 	default:
 		g.reportFailedRelease(err)
 	}
-	g.release.err = err
 	if i := slices.Index(s.pendingReleases, g); i >= 0 {
 		s.pendingReleases = slices.Delete(s.pendingReleases, i, i+1)
 	}
-	g.release.over = true
-	if g.release.done != nil {
-		close(g.release.done)
-	}
+	s.completeRelease(g, err)
 }
 
 // reportFailedRelease reports a loss that only the release has shown, and logs it if no caller
@@ -186,7 +201,7 @@ func (g *Grant) reportFailedRelease(err error) {
 	if !s.closing { // Close ends a release that has no response yet
 		g.lost(err)
 	}
-	if g.release.background.Load() || g.release.overdue {
+	if g.release.mode() == releaseInBackground || g.release.isOverdue {
 		//fault:failed-release-not-logged skip
 		s.client.backgroundLog.Warn("lockd: background release failed", "name", g.spec.Name, "token", g.token, "cause", err)
 	}
@@ -210,7 +225,7 @@ func (g *Grant) awaitRelease(ctx context.Context) error {
 	s := g.session
 	s.mu.Lock()
 	r := &g.release
-	if r.over {
+	if g.state == stateReleased {
 		s.unlock()
 		return r.err
 	}
@@ -229,10 +244,10 @@ func (g *Grant) awaitRelease(ctx context.Context) error {
 	}
 	s.mu.Lock()
 	defer s.unlock()
-	if r.over {
+	if g.state == stateReleased {
 		return r.err
 	}
-	r.overdue = true
+	r.isOverdue = true
 	return fmt.Errorf("%w: %w", backend.ErrUnknown, ctx.Err())
 }
 
@@ -243,264 +258,7 @@ func (g *Grant) Discard() { g.discard(context.Background()) }
 // discard is Discard, but waits like Release.
 func (g *Grant) discard(ctx context.Context) {
 	g.session.mu.Lock()
-	g.unused = true
+	g.release.isVoid = true
 	g.session.unlock()
 	_ = g.Release(ctx)
-}
-
-// With Config.BackgroundRelease, Release returns before the service has responded. The release is
-// pending until then. A session's concurrent commands execute in any order, so a try that follows
-// could find the lock held by its own client. A call therefore waits for the pending releases that
-// overlap it. Only an acquire that would queue behind them anyway does not, which lets a loop's
-// release and next acquire share a log entry.
-
-// pendingReleasesMax limits a session's pending releases to a quarter of its window. Further ones
-// wait for their responses, which slows down a caller that outruns the service.
-const pendingReleasesMax = api.WindowSize / 4
-
-// mayLeavePending reports whether the release of g, which has its sequence number, can return
-// before its response. mu must be held.
-func (s *Session) mayLeavePending(g *Grant) bool {
-	switch {
-	case !s.client.capabilities.Expiry: // a host-local release is faster than a switch of goroutines
-		return false
-	//fault:pending-releases-unbounded false
-	case len(s.pendingReleases) >= pendingReleasesMax:
-		return false
-	//fault:job-result-left-pending false
-	case g.run != nil: // its result must be recorded
-		return false
-	case g.unused: // a close that overtook it would leave a min hold
-		return false
-	}
-	// Deadlock detection would count the hold against its owner's acquires, and those nested in it.
-	return strings.HasPrefix(g.owner, admin.OwnerPrefix) && g.upgrades.running == 0 && !s.encloses(g)
-}
-
-// encloses reports whether an unfinished acquire is nested in g. mu must be held.
-func (s *Session) encloses(g *Grant) bool {
-	if !g.release.enclosed {
-		return false
-	}
-	for _, a := range s.acquires {
-		if slices.ContainsFunc(a.within, func(l link) bool { return l.grant == g }) {
-			return true
-		}
-	}
-	return false
-}
-
-// A pendingRelease is a release whose caller has not waited for the response.
-type pendingRelease struct {
-	grant    *Grant
-	cmd      api.Command
-	sent     time.Duration
-	first    chan attempt // has the outcome of an async.Backend's attempt; nil without one
-	withdraw func()       // ends that attempt; guarded by Session.mu
-}
-
-// An attempt is the outcome of sending a command once.
-type attempt struct {
-	result api.Result
-	err    error
-}
-
-// leavePending sends g's release c without waiting for the response. mu must be held, and the
-// session must not have ended.
-//
-// An acquire that overtakes the release must queue, which costs more. An async.Backend gets the
-// release immediately. For any other, the caller gives it a head start by waiting for started.
-func (s *Session) leavePending(g *Grant, c *api.Command, sent time.Duration) (started <-chan struct{}) {
-	p := &pendingRelease{grant: g, cmd: *c, sent: sent}
-	g.release.background.Store(true)
-	s.pendingReleases = append(s.pendingReleases, g)
-	if s.client.async == nil {
-		running := make(chan struct{})
-		s.spawn(func() {
-			close(running)
-			p.confirm()
-		})
-		return running
-	}
-	p.first = make(chan attempt, 1)
-	s.spawn(p.confirm)
-	var err error
-	p.withdraw, err = s.client.async.Start(p.cmd, func(_ api.Key, r api.Result, err error) { p.first <- attempt{r, err} })
-	if err != nil {
-		p.first <- attempt{err: err}
-	}
-	return nil
-}
-
-// confirm waits for the result of the release.
-func (p *pendingRelease) confirm() {
-	r, over := p.complete()
-	p.grant.released(&r, over)
-}
-
-// complete is Session.complete, after the first attempt if there is one.
-func (p *pendingRelease) complete() (api.Result, error) {
-	s := p.grant.session
-	if p.first != nil {
-		select {
-		case first := <-p.first:
-			if first.err == nil {
-				s.finishCommand(&p.cmd, p.sent, &first.result)
-				return first.result, nil
-			}
-		case <-s.ctx.Done():
-			s.mu.Lock()
-			defer s.unlock()
-			if p.withdraw != nil {
-				p.withdraw()
-			}
-			return api.Result{}, s.over
-		}
-	}
-	return s.complete(&p.cmd, p.sent)
-}
-
-// awaitReleases waits for the releases that are pending now and have a lock that matches. Later
-// ones do not count, or workers in a loop would starve a listing. It fails only if ctx ends.
-func (c *Client) awaitReleases(ctx context.Context, matches func(*api.LockSpec) bool) error {
-	//fault:pending-release-visible true
-	if !c.config.BackgroundRelease && !c.hasOverdue.Load() {
-		return nil
-	}
-	c.mu.Lock()
-	s := c.current // an earlier session's releases have ended with it
-	c.mu.Unlock()
-	if s == nil {
-		return nil
-	}
-	for _, done := range s.pendingOn(matches) {
-		select {
-		case <-done:
-		case <-ctx.Done():
-			return unsentError(ctx, ctx.Err())
-		}
-	}
-	return nil
-}
-
-// pendingOn returns a channel for each matching pending release, which is closed at its end.
-func (s *Session) pendingOn(matches func(*api.LockSpec) bool) (all []<-chan struct{}) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, g := range s.pendingReleases {
-		found := matches(&g.spec)
-		for i := range g.rest {
-			found = found || matches(&g.rest[i].LockSpec)
-		}
-		if found {
-			all = append(all, g.release.await())
-		}
-	}
-	return all
-}
-
-// awaitAllReleases waits for the pending releases, but like Do for at most a TTL. The error is the
-// cause of ctx.
-func (c *Client) awaitAllReleases(ctx context.Context) error {
-	if !c.config.BackgroundRelease {
-		return nil
-	}
-	limited, cancel := context.WithTimeout(ctx, c.config.TTL)
-	defer cancel()
-	if c.awaitReleases(limited, func(*api.LockSpec) bool { return true }) != nil {
-		return context.Cause(ctx)
-	}
-	return nil
-}
-
-// isAffectedBy reports whether the outcome of an acquire could show that a released lock is still
-// held. A plain waiting acquire of the same lock only queues behind it.
-func (q *Request) isAffectedBy(released *api.LockSpec, wait bool) bool {
-	plain := wait && q.Owner == "" && q.HoldKey == "" && q.MaxWaiters == 0 && q.Need == 0 && q.Job == nil
-	affected := func(w api.LockSpec) bool {
-		//fault:every-acquire-overtakes-release true
-		if plain && w.Kind == released.Kind && w.Limit == released.Limit {
-			return false
-		}
-		return w.Name == released.Name
-	}
-	if q.Specs == nil {
-		return affected(q.Spec)
-	}
-	return slices.ContainsFunc(q.Specs, affected)
-}
-
-// shows reports whether a query's result can include a lock.
-func shows(q *backend.Query, name string) bool {
-	if q.Name != "" {
-		return q.Name == name
-	}
-	return strings.HasPrefix(name, q.Prefix)
-}
-
-// orphanReleasesMax limits how many orphan releases a session has in flight.
-const orphanReleasesMax = 32
-
-// An orphanRelease ends a grant that the session holds but the application does not.
-type orphanRelease struct {
-	grant     api.GrantID
-	expired   *Grant          // if the application has released it after its loss
-	used      bool            // the application held it, so its MinHold applies
-	job       *api.JobReport  // the result of its run, if any
-	withdraws *pendingAcquire // the acquire that it withdraws, if any
-}
-
-// command returns the release, with the beneficiary and credentials of the original acquire.
-func (d *orphanRelease) command() api.Command {
-	c := api.Command{Op: api.OpRelease, Grant: d.grant, Void: !d.used, Job: d.job}
-	if d.withdraws != nil && d.withdraws.cmd.Behalf != api.BehalfSelf {
-		of := &d.withdraws.cmd
-		c.Behalf = of.Behalf
-		c.For = of.For
-		c.Secret = of.Secret
-		c.Proof = of.Proof
-		c.Identity, c.Specs = of.Identity, of.Specs[:1]
-	}
-	return c
-}
-
-func (s *Session) runOrphanReleases() {
-	s.mu.Lock()
-	for len(s.releases) > 0 {
-		d := s.releases[0]
-		s.releases = s.releases[1:]
-		s.unlock()
-		c := d.command()
-		r, over := s.complete(&c, 0)
-		if d.expired != nil {
-			d.expired.released(&r, over)
-		}
-		s.mu.Lock()
-		if d.withdraws != nil {
-			d.withdraws.withdrawalDone()
-		}
-		if d.expired != nil {
-			s.expired--
-			if s.expired == 0 {
-				s.issueWaiting()
-			}
-		}
-	}
-	s.releasers--
-	s.unlock()
-}
-
-// releaseLater releases a grant in the background, retrying until it succeeds. mu must be held.
-func (s *Session) releaseLater(d orphanRelease) {
-	if s.over != nil {
-		return
-	}
-	if d.expired != nil {
-		s.expired++
-	}
-	s.releases = append(s.releases, d)
-	if s.releasers < orphanReleasesMax {
-		s.releasers++
-		s.spawn(s.runOrphanReleases)
-	}
 }

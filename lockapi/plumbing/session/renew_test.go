@@ -257,7 +257,7 @@ func TestAsyncGrantExpiresOnTime(t *testing.T) {
 		g.contexts.current.cancels = map[*context.CancelCauseFunc]bool{new(context.CancelCauseFunc(cancel)): false}
 		s.mu.Lock()
 		s.grants[g.id] = g
-		s.hold(g, s.now())
+		s.deliver(g, s.now())
 		until := s.validUntil(g)
 		s.unlock()
 		<-ctx.Done()

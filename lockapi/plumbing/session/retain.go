@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -42,8 +41,19 @@ type retention struct {
 	changed chan struct{} // closed when the grant is revived, or the retention ends
 }
 
-// retain keeps the lock of a grant that has just expired. mu must be held.
-func (s *Session) retain(g *Grant) {
+// stop ends the retention's timers, and wakes those who wait for it.
+func (r *retention) stop() {
+	if r.grace != nil {
+		r.grace.Stop()
+	}
+	if r.silence != nil {
+		r.silence.Stop()
+	}
+	close(r.changed)
+}
+
+// beginRetention adds the retention of a grant that has just expired. mu must be held.
+func (s *Session) beginRetention(g *Grant) {
 	s.retained[g.id] = &retention{grant: g, cause: g.cause, since: s.now(), changed: make(chan struct{})}
 	s.hasRetained.Store(true)
 	if len(s.retained) == 1 || s.remindAfter != s.ttl { // a series of losses must not postpone it
@@ -65,7 +75,7 @@ func (s *Session) remind() {
 	var oldest *Grant
 	count := 0
 	for _, r := range s.retained {
-		if g := r.grant; g.cause != nil || g.knownLost {
+		if g := r.grant; !g.state.isLive() || g.knownLost {
 			count++
 			if oldest == nil || g.id < oldest.id {
 				oldest = g
@@ -113,28 +123,6 @@ func (s *Session) tellToStop(g *Grant) {
 	})
 }
 
-// endRetention makes the loss of a retained grant final, and forgets it. mu must be held.
-func (s *Session) endRetention(g *Grant) {
-	r := s.retained[g.id]
-	if r == nil {
-		return
-	}
-	delete(s.retained, g.id)
-	if g.cause == nil {
-		s.revived--
-	}
-	if r.grace != nil {
-		r.grace.Stop()
-	}
-	if r.silence != nil {
-		r.silence.Stop()
-	}
-	close(r.changed)
-	if i, is := errors.AsType[*interruption](g.cause); is {
-		g.cause = i.error
-	}
-}
-
 // releaseRetained is the release of a grant that the caller has found to be lost.
 func (g *Grant) releaseRetained() {
 	g.session.mu.Lock()
@@ -154,7 +142,7 @@ func (s *Session) releaseIfRetained(g *Grant) bool {
 		s.withdrawDetach(d, r.cause, false)
 		return true
 	}
-	s.finish(g, r.cause) // it might have been revived since the caller's check
+	s.endGrant(g, r.cause) // it might have been revived since the caller's check
 	s.endRetention(g)
 	s.releaseExpired(g)
 	return true
@@ -162,7 +150,7 @@ func (s *Session) releaseIfRetained(g *Grant) bool {
 
 // releaseExpired releases an expired grant ahead of the session's later acquires. mu must be held.
 func (s *Session) releaseExpired(g *Grant) {
-	release := orphanRelease{grant: g.id, expired: g, used: !g.unused}
+	release := orphanRelease{grant: g.id, expired: g, used: !g.release.isVoid}
 	if g.run != nil {
 		// A separate report would come after a waiting tick has got the slot (R3).
 		//fault:release-precedes-result skip
@@ -209,7 +197,7 @@ func (s *Session) lostEntry(q *Request, isCampaign bool) (changed <-chan struct{
 			s.expireGrant(g, r.cause)
 			s.tellToStop(g)
 		}
-		if g.cause != nil {
+		if !g.state.isLive() {
 			return s.retained[g.id].changed, fmt.Errorf("this owner's grant of %q is not valid: %w", g.spec.Name, g.cause)
 		}
 	}

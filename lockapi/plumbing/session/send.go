@@ -17,16 +17,6 @@ import (
 // so that one stuck node does not cost the session.
 const hedgeDivisor = 6
 
-// A retryPolicy says which rejections do retries. Once a command might have taken effect, do always
-// retries it.
-type retryPolicy uint8
-
-const (
-	retryAlways      retryPolicy = iota + 1 // every rejection
-	retryUnavailable                        // ErrUnavailable, which includes overload
-	failFast                                // ErrUnavailable, except for overload
-)
-
 // A neverSentError is the error of a command that certainly had no effect.
 type neverSentError struct{ error }
 
@@ -34,51 +24,38 @@ func (e neverSentError) Unwrap() error { return e.error }
 
 func neverSent(err error) bool { return errors.As(err, new(neverSentError)) }
 
-// do sends c, unchanged, until there is a response or ctx ends. It is the client's only retry loop
-// for commands. It also returns on a rejection that retry does not cover, and always on an acquire
-// or a detach that the access policy denies.
+// do sends c, unchanged, until there is a response, ctx ends or classify gives up. It is the
+// client's only retry loop for commands.
 func (s *Session) do(ctx context.Context, c *api.Command, retry retryPolicy) (api.Result, error) {
-	sent, needsName := false, c.Op == api.OpAcquire || c.Op == api.OpDetach
 	var retries retrier
-	for n := 0; ; n++ {
+	for n, sent := 0, false; ; n++ {
 		r, err := s.backend.Do(ctx, *c)
 		if err == nil {
 			retries.end(s.client)
 			return r, nil
 		}
-		unavailable := errors.Is(err, backend.ErrUnavailable)
-		rejected := !unavailable && !errors.Is(err, backend.ErrUnknown) && ctx.Err() == nil
-		sent = sent || !unavailable && !rejected
-		switch {
-		case ctx.Err() == nil && (endsSessionError(err) || !needsName && s.deniedByPolicy(err)):
+		failed := failedAttempt{
+			op: c.Op, policy: retry, err: err, isCanceled: ctx.Err() != nil, sentBefore: sent,
+			isNewStore: s.client.store != nil && !s.client.hasOpened.Load(),
+		}
+		failed.isShutOut = !failed.isCanceled && !needsRightToName(c.Op) && s.deniedByPolicy(err)
+		sent = failed.mightHaveEffect()
+		switch classify(failed) {
+		case verdictEndSession:
 			s.end(err)
 			return r, s.cause()
-		case needsName && errors.Is(err, backend.ErrForbidden) && !errors.Is(err, backend.ErrUnknown):
-			// An earlier attempt might have taken effect before the policy changed: the caller
-			// withdraws it.
-		case rejected && c.Op == api.OpOpen && s.client.store != nil && !s.client.hasOpened.Load():
-			// The URL or the store's set-up is wrong. A client that has worked waits for a repair.
-		case errors.Is(err, caller.ErrGone):
-		case retry == failFast && !sent && errors.Is(err, backend.ErrOverloaded):
-			// The command's own client decides whether to retry.
-		case ctx.Err() == nil && (retry == retryAlways || unavailable || sent):
+		case verdictRetry:
 			retries.retrying(s.client, err)
 			if wait.For(ctx, nil, s.retryDelay(c, err, n)) {
 				continue
 			}
+		case verdictGiveUp:
 		}
 		if sent {
 			return r, err
 		}
 		return r, neverSentError{err}
 	}
-}
-
-// endsSessionError reports whether err means that the backend will accept no further command from
-// the session.
-func endsSessionError(err error) bool {
-	return errors.Is(err, backend.ErrClosed) || errors.Is(err, backend.ErrSessionGone) ||
-		errors.Is(err, backend.ErrBadSecret)
 }
 
 // deniedByPolicy reports whether the access policy denies the session and its local lease has

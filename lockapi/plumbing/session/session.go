@@ -1,7 +1,6 @@
 package session
 
 import (
-	"container/heap"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -62,7 +61,7 @@ type Session struct {
 	advance  int                   // urgent commands that may go before the next waiting ordinary one
 
 	acquires map[api.Seq]*pendingAcquire // in flight, queued, or being withdrawn
-	grants   map[api.GrantID]*Grant      // those that are valid, or not delivered yet
+	grants   map[api.GrantID]*Grant      // the live ones: see grantState
 	storing  map[string]chan struct{}    // names with a Store in flight; closed when it finishes
 	held     int                         // grants that the application holds
 	warned   bool                        // OnWarning was called with WarnEndangered
@@ -290,7 +289,7 @@ func (s *Session) end(cause error) {
 	loss := fmt.Errorf("%w: %w", backend.ErrLost, cause)
 	s.warnLost(loss)
 	for _, g := range s.grants {
-		s.finish(g, loss)
+		s.endGrant(g, loss)
 	}
 	for _, r := range s.retained {
 		s.endRetention(r.grant)
@@ -316,7 +315,7 @@ func (s *Session) close(ctx context.Context, report *api.JobReport) (reported bo
 	//fault:close-strands-detach skip
 	s.withdrawDetaches()
 	for _, g := range s.grants {
-		s.finish(g, backend.ErrClosed)
+		s.endGrant(g, backend.ErrClosed)
 	}
 	s.unlock()
 	select {
@@ -341,65 +340,6 @@ func (s *Session) close(ctx context.Context, report *api.JobReport) (reported bo
 		return false, fmt.Errorf("%w: %w", backend.ErrUnknown, context.Cause(ctx))
 	}
 	return reported, nil
-}
-
-var errGone = fmt.Errorf("%w: the service no longer has the grant", backend.ErrLost)
-
-// lose ends a grant that the service no longer has, whether it is valid or retained. mu must be
-// held.
-func (s *Session) lose(g *Grant, cause error) {
-	if isInterrupted(g.cause) {
-		g.cause = cause
-	}
-	s.finish(g, cause)
-	s.endRetention(g)
-}
-
-// finish makes a valid grant fail its checks; unlock then cancels its contexts. mu must be held.
-func (s *Session) finish(g *Grant, cause error) {
-	if g.cause != nil {
-		return
-	}
-	s.endRetention(g)
-	g.cause = cause
-	delete(s.grants, g.id)
-	if g.confirmed {
-		s.held--
-		if s.held == 0 {
-			s.endWarning(Warning{Kind: WarnAverted})
-		}
-	}
-	if g.heapIndex >= 0 {
-		heap.Remove(&s.maxHolds, g.heapIndex)
-	}
-	lost := g.confirmed && errors.Is(cause, backend.ErrLost)
-	if lost {
-		g.lost(cause)
-	}
-	var ended *period
-	if g.contexts != nil {
-		g.contexts.end(cause)
-		ended = g.contexts.current
-	}
-	if ended != nil || lost {
-		s.ended = append(s.ended, ending{g, cause, ended})
-	}
-}
-
-// hold hands the grant to the application if it is valid now, and reports whether it did.
-func (s *Session) hold(g *Grant, now time.Duration) bool {
-	if now >= s.validUntil(g) {
-		return false
-	}
-	g.confirmed = true
-	s.held++
-	if g.until != 0 {
-		heap.Push(&s.maxHolds, g)
-	}
-	if s.validUntil(g) < s.renewals.nextCheck {
-		s.wakeRenewals() // otherwise the grant's context would be canceled late
-	}
-	return true
 }
 
 // needsRenewal reports whether a new grant would lose much of its MaxHold to an old sample.

@@ -93,7 +93,7 @@ func (s *Session) warnLost(cause error) {
 func (s *Session) heldGrants() []*Grant {
 	all := make([]*Grant, 0, s.held)
 	for _, g := range s.grants {
-		if g.confirmed {
+		if g.state.isHeld() {
 			all = append(all, g)
 		}
 	}

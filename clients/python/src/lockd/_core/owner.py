@@ -7,6 +7,7 @@ import threading
 import weakref
 from collections.abc import Sequence
 from contextvars import ContextVar
+from math import inf
 from typing import Any, Generic, Optional, TypeVar
 
 from .._native import this_thread
@@ -122,6 +123,13 @@ class Claim(Generic[G]):
         """Whether its grant has ended with a detach, after which a release does nothing."""
         return self.grant is not None and self.grant._hold.is_detached
 
+    def work_time_left(self) -> float:
+        """Implements `enclosing.Block`."""
+        grant = self.grant
+        if self not in self.blocks or grant is None or grant._release_began:
+            return inf
+        return grant._hold.remaining() or inf  # lost work has nothing to lose
+
     def deliver(self, grant: G) -> None:
         """Is an acquire's last step. If it raises, the caller must not start.
 
@@ -178,7 +186,7 @@ class Claim(Generic[G]):
         self.end_block()
 
     def begin_block(self) -> None:
-        entered.set((*[block for block in entered.get() if block in block.blocks], self))
+        entered.set((*_open_inherited_blocks(), self))
         self.blocks[self] = None
         if self.loop_blocks is not None:
             self.loop_blocks[self] = None
@@ -228,10 +236,14 @@ def current_owner() -> Owner:
 def enclosing_blocks(owner: Owner) -> list[Claim[Any]]:
     """Returns the caller's open blocks and jobs, and those in which its context was copied."""
     blocks = owner.own_blocks()
-    for block in entered.get():
-        if block in block.blocks and block not in blocks:
+    for block in _open_inherited_blocks():
+        if block not in blocks:
             blocks.append(block)
     return blocks
+
+
+def _open_inherited_blocks() -> list[Claim[Any]]:
+    return [b for b in entered.get() if isinstance(b, Claim) and b in b.blocks]
 
 
 def _is_alive(caller: _Caller) -> bool:
