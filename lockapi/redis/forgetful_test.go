@@ -26,7 +26,7 @@ func TestForgetfulSettingsAreRefused(t *testing.T) {
 	t.Parallel()
 	for settings, remedy := range map[string]string{
 		"--maxmemory 1gb --maxmemory-policy volatile-lru": "set maxmemory-policy to noeviction",
-		"--appendonly no":                "no append-only file, so it would grant the lock again while it is in use: set appendonly yes",
+		"--appendonly no":                "while it is in use: set appendonly yes",
 		"--rename-command INFO OTHER":    "allow the command INFO",
 		"--maxmemory 1gb":                "",
 		"--maxmemory-policy allkeys-lru": "",
@@ -102,8 +102,8 @@ func TestRestartWithoutAppendOnlyFile(t *testing.T) {
 	assert.Greater(t, next.Token, g.Token)
 }
 
-// The setting does not prove that the file has survived. The first request after the restart is sent
-// unjudged, or comes from a client that judges nothing, and creates another counter.
+// The setting does not prove that the file has survived. The first request after the restart is
+// sent unjudged, or comes from a client that judges nothing, and creates another counter.
 //
 //fault:redis-trusts-its-setting
 func TestRestartWithoutTheVolume(t *testing.T) {

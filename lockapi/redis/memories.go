@@ -117,6 +117,8 @@ func (s *server) checkCounter(ctx context.Context, key string) error {
 	//fault:redis-trusts-its-setting true
 	case exists.Val() == 1 && isNew.Val() == 0:
 		return nil
+	case exists.Val() == 1:
+		return startError{"with a token counter that is only seconds old", "wait for that time"}
 	}
 	return startError{"without lockd's token counter", "that is normal for a new server, and otherwise it needs a volume"}
 }

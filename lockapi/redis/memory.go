@@ -31,8 +31,8 @@ import (
 //   - No lease or min hold on a server without an append-only file outlasts startDelay. Enforced by
 //     memory.judge.
 //   - A server that has lost its append-only file lacks the token counter, or has got it within
-//     startDelay. Enforced by server.checkCounter, and by the scripts' function count. The scripts of
-//     0.2.0 do not say that they have created the counter.
+//     startDelay. Enforced by server.checkCounter, and by the scripts' function count. The scripts
+//     of 0.2.0 do not say that they have created the counter.
 //   - The append-only file is complete or missing, and no replica takes over. Left to the user: "It
 //     does not hold if" in docs/reference/backends.md.
 

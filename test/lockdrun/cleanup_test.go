@@ -63,7 +63,9 @@ func TestFreeEndsOnlyTheScriptsOwnHold(t *testing.T) {
 		"running":         {holdsAndWaits(hold) + "setsid -w sh -c '" + refused + "'" + letsItFree},
 		"running-sibling": {holdsAndWaits(hold) + "sh -c '" + refused + "'" + letsItFree},
 		"running-helper":  {holdsAndWaits("timeout 600 "+hold) + "sh -c '" + refused + "'" + letsItFree},
-		"running-heir":    {`sh -c "` + hold + `; :"; ` + holdsAndWaits(hold+" --mine") + "sh -c '" + refused + "'" + letsItFree},
+		"running-heir": {
+			`sh -c "` + hold + `; :"; ` + holdsAndWaits(hold+" --mine") + "sh -c '" + refused + "'" + letsItFree,
+		},
 		"units": {
 			"INVOCATION_ID=1 " + hold, "! INVOCATION_ID=2 " + hold,
 			"INVOCATION_ID=2 " + refused, "INVOCATION_ID=1 " + frees,

@@ -14,16 +14,17 @@ import (
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
-// lockd run waits for a step that /proc does not show. The step runs as another user, as after sudo.
+// lockd run waits for a step that /proc does not show. The step runs as another user, as after
+// sudo.
 //
 //fault:hidden-step-counts-as-ended
 //fault:unlisted-step-counts-as-ended
 func TestRunWaitsForAHiddenStep(t *testing.T) {
 	t.Parallel()
 	// The runner keeps only the capabilities with which its script changes the step's user.
-	const unprivileged = `exec setpriv --regid 4000 --clear-groups --bounding-set -all,+setuid,+dac_override "$@"`
+	const limited = `exec setpriv --regid 4000 --clear-groups --bounding-set -all,+setuid,+dac_override "$@"`
 	for name, isolate := range map[string][]string{
-		"hidepid":         {"unshare", "--mount", "sh", "-c", "mount -t proc -o hidepid=2 proc /proc && " + unprivileged, "sh"},
+		"hidepid":         {"unshare", "--mount", "sh", "-c", "mount -t proc -o hidepid=2 proc /proc && " + limited, "sh"},
 		"the host's proc": {"unshare", "--pid", "--fork", "sh", "-c", `"$@"; exit`, "sh"},
 		"no proc":         {"unshare", "--mount", "sh", "-c", `mount -t tmpfs none /proc && exec "$@"`, "sh"},
 	} {

@@ -174,7 +174,8 @@ func (f *formation) waitingFor(now time.Duration) string {
 	case f.tooEarly(now) != "":
 		return f.tooEarly(now)
 	case p == f.self.Ref:
-		return fmt.Sprintf("has %d of %d promises to form a cluster", len(f.promisedPeers(now))+1, f.expect)
+		return fmt.Sprintf("has %d of %d promises to form a cluster; a node gives none until it has run for its "+
+			"bootstrap-wait", len(f.promisedPeers(now))+1, f.expect)
 	case p != member.Ref{}:
 		return fmt.Sprintf("has promised to join %s, which forms the cluster", p.ID)
 	default:

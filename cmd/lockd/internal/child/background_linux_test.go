@@ -65,7 +65,7 @@ func TestStepsAreAwaitedUnderEveryShell(t *testing.T) {
 		"nohup in a list":    `cd . && nohup ` + step + ` 2>&- &`,
 		"an ignored hangup":  `trap '' HUP; ` + step + ` &`,
 		"its own group":      `timeout 600 ` + step + ` &`,
-		"a daemon's sibling": `(` + step + ` & exec setsid sh -c 'until [ -e ended ] || [ ! -e here ]; do sleep 0.1; done') &`,
+		"a daemon's sibling": `(` + step + ` & exec setsid sh -c 'while [ -e here ]; do sleep 0.1; done') &`,
 	} {
 		for _, sh := range []string{"sh", "bash"} {
 			t.Run(name+" under "+sh, func(t *testing.T) {
