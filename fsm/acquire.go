@@ -20,6 +20,7 @@ type request struct {
 	within   []api.GrantRef  // enclosing grants, held until the acquire ends
 	run      *jobs.Request   // nil unless it is for a job
 	manual   *api.ManualHold // nil unless its holder is a holderPending
+	ticket   *ticket         // nil unless it takes a grant over: see State.pass
 	// converts is the grant that this request replaces, and the first of within. 0 means none.
 	converts api.GrantID
 	keyHash  string // see Command.HoldKey
@@ -74,7 +75,7 @@ func (s *State) acquire(ss *session, c *api.Command, hash uint64) api.Result {
 		within: s.proven(c.Within), keyHash: presentedKeyHash(c), notify: c.Notify,
 	}
 	if c.Resume { // not plain
-		return s.noteBusy(&r, c, s.resume(&r, c))
+		return s.resume(&r, c)
 	}
 	if c.Converts != 0 { // not plain
 		if refusal := s.convertible(&r, c); refusal.Status != 0 {
@@ -225,6 +226,8 @@ func (s *State) abandon(ss *session, target api.Seq) api.Result {
 		s.wakeQueues(w)
 	} else if g := s.acquired(ss, target); g != nil && g.kind == holderValue {
 		s.withdrawManualHold(g)
+	} else if g != nil && s.isParked(g) {
+		s.withdrawDetach(g)
 	} else if g != nil {
 		s.undo(g)
 	}

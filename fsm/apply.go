@@ -136,7 +136,7 @@ func (s *State) run(c *api.Command, pos int) {
 	slot, key := len(s.out), c.Key()
 	s.out = append(s.out, api.Outcome{Kind: api.OutcomeResponse, Key: key, Pos: pos})
 	refusal := s.Validate(c)
-	if c.Op == api.OpRecover && refusal.Status == 0 && !validRecoveryBody(c.Body) {
+	if c.Op == api.OpRecover && refusal.Status == 0 && !validRecoveryBody(c.Body, s.level) {
 		refusal = api.Result{Status: api.StatusInvalid, Limit: api.LimitKeyspace}
 	}
 	switch {
@@ -231,6 +231,8 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 		return s.extend(ss, c)
 	case api.OpDetach:
 		return s.detach(ss, c)
+	case api.OpFinish:
+		return s.finish(c)
 	case api.OpAbandon:
 		s.noteAbandon(c)
 		return s.abandon(ss, c.Target)

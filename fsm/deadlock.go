@@ -59,10 +59,20 @@ func (s *State) deadlock(r *request, c *api.Command) (cycle []api.Link, closes b
 			return cycle, true
 		}
 	}
-	if c.Detect {
+	//fault:deadlock-rejects-resumer !s.isWithinResumed(r) -> true
+	if c.Detect && !s.isWithinResumed(r) {
 		return s.closesCycle(*r, c.Specs)
 	}
 	return nil, false
+}
+
+// isWithinResumed reports whether a request is nested in a grant whose locks its failure would not
+// free. Rejecting it might leave the cycle to each redelivery, so the audit chooses the victim.
+func (s *State) isWithinResumed(r *request) bool {
+	return s.tickets.Len() > 0 && slices.ContainsFunc(r.within, func(ref api.GrantRef) bool {
+		g := s.grant(ref.Session, ref.Grant)
+		return g != nil && s.staysDetached(g)
+	})
 }
 
 // refuseTry returns the result of a blocked request that does not wait. StatusBusy tells a client

@@ -95,7 +95,7 @@ func (s *State) auditFrom(graph *waitGraph, turn api.WaiterID) (next api.WaiterI
 
 // breakCycle breaks the cycle that a stuck waiter is in or behind, and reports whether it did.
 func (s *State) breakCycle(stuck *waitNode) bool {
-	victim := victimOf(s.cycleOf(stuck))
+	victim, stays := s.victimOf(s.cycleOf(stuck))
 	if victim == nil || !victim.detect {
 		return false
 	}
@@ -104,6 +104,9 @@ func (s *State) breakCycle(stuck *waitNode) bool {
 		links = append(links, n.obstacle.link(&s.content, n.waiter, n.specs[n.position].Mode))
 	}
 	refusal := api.Deadlocked(links, victim.position)
+	if stays {
+		refusal.MarkStaysDetached()
+	}
 	key, copies := idempotencyKey{victim.session, victim.key}, []*waiter{victim.waiter}
 	if s.isDuplicate(key) {
 		copies = s.duplicatesOf(key)
@@ -132,13 +135,26 @@ func (s *State) cycleOf(n *waitNode) (cycle []*waitNode) {
 // victimOf returns the latest request in a cycle that keeps a hold. That one would have been
 // rejected on arrival, had the cycle existed then. Rejecting a request that is only ahead in a
 // queue would free nothing.
-func victimOf(cycle []*waitNode) (victim *waitNode) {
+//
+// Nor would rejecting one that keeps a resumed grant, so that is the last choice, and sets stays.
+func (s *State) victimOf(cycle []*waitNode) (victim *waitNode, stays bool) {
+	var frees, resumer *waitNode
 	for _, n := range cycle {
-		if n.obstacle.hold != nil && (victim == nil || n.blocker.turn > victim.turn) {
-			victim = n.blocker
+		latest := &frees
+		switch hold := n.obstacle.hold; {
+		case hold == nil:
+			continue
+		case s.staysDetached(hold):
+			latest = &resumer
+		}
+		if *latest == nil || n.blocker.turn > (*latest).turn {
+			*latest = n.blocker
 		}
 	}
-	return victim
+	if resumer != nil && (frees == nil || !frees.detect) {
+		return resumer, true
+	}
+	return frees, false
 }
 
 // dropCycle removes the cycle from the stored copy of a session's last event, unless the session

@@ -61,7 +61,7 @@
 //	line         the waiters in a queue that block later ones: not skipped or re-entering
 //	value hold   an exclusive hold with a value instead of a session, such as a manual hold
 //	guest        a hold acquired under a manual hold, by presenting that hold's key
-//	detached     a manual hold that has replaced a grant, until a worker resumes and frees it
+//	ticket       the credential of a detached grant, which is parked until a worker resumes it
 //	placeholder  an etcd key that shows etcd clients a holder or waiter without a key of its own
 //	step         the unit of work, counted alike on every node; each entry has a budget of them
 //
@@ -79,7 +79,8 @@
 //	Command.Proof       change or release a sessionless grant (State.entitled)
 //	Command.Within      store a value, and learn that it is blocked by its own hold (State.proven)
 //	JobReport.Proof     report a run whose grant was lost (package internal/jobs)
-//	Command.HoldKey     acquire a name that is held manually (request.isGuestOf), or resume it
+//	Command.HoldKey     acquire a name that is held manually (request.isGuestOf)
+//	a ticket            resume or finish a detached grant (State.presented)
 //
 // # Exactly-once execution
 //
@@ -162,4 +163,6 @@
 //	I14 A grant that accepts recalls belongs to a session, and has been recalled, once, if a request
 //	    waits for it. A semaphore's waiters recall only enough grants to cover their permits.
 //	I15 The traces of value holds are in log order, and none is older than one that was dropped.
+//	I16 A ticket has exactly one grant, which is all of its holds. While it is parked, that grant has
+//	    no session, and has a deadline.
 package fsm

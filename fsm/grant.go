@@ -116,6 +116,9 @@ func (s *State) addHold(spec *api.LockSpec, r *request, token api.Token) *grant 
 			g.token = s.newToken(r.session, l.name)
 		}
 		g.owner, g.since = r.keptOwner(), s.now
+		if r.ticket != nil { // not plain
+			g.since = r.ticket.since
+		}
 		l.take(spec.Mode, spec.Permits, spec.Limit)
 		s.wakeSemaphore(l) // hook
 	}
@@ -155,15 +158,14 @@ func (s *State) release(ss *session, c *api.Command) api.Result {
 	if c.Job != nil {
 		s.jobTable.Report(g.id, c) // hook
 	}
-	name := g.name // its memory is reused
-	if c.Void {    // for a plain mutex, undo is endGrant
+	switch {
+	case c.Void: // for a plain mutex, undo is endGrant
 		result.Count = s.undo(g)
-	} else {
-		result.Count = s.endGrant(g, api.StatusOK)
-	}
 	//fault:any-release-frees true
-	if c.Frees { // not plain
-		s.free(name)
+	case c.Frees: // not plain
+		result.Count = s.free(g)
+	default:
+		result.Count = s.endGrant(g, api.StatusOK)
 	}
 	return result
 }
@@ -199,9 +201,18 @@ func (s *State) notifyOfLoss(g *grant, why api.Status) {
 	}
 }
 
-// endGrant ends all rows of g's grant. For a single-name grant, it returns how many grants remain
-// in the hold.
+// endGrant ends a grant. For a single-name grant, it returns how many grants remain in the hold.
 func (s *State) endGrant(g *grant, why api.Status) (left uint32) {
+	//fault:revoked-lock-stays-detached why != api.StatusForced -> true
+	if s.staysDetached(g) && why != api.StatusForced { // not plain
+		s.parkAgain(g, why)
+		return 0
+	}
+	return s.removeGrant(g, why)
+}
+
+// removeGrant is endGrant without regard for a ticket: it ends all rows of g's grant.
+func (s *State) removeGrant(g *grant, why api.Status) (left uint32) {
 	rows := s.namesOf(g.session, g.id)
 	s.timers.remove(g.timer)
 	s.beforeGrantEnds(g, rows, why) // hook
@@ -375,7 +386,9 @@ type terms struct {
 	former *former
 	// identity is charged for the grant. Its plain grants share their terms.
 	identity *identity
-	doubt    doubt
+	// ticket is the hash of its ticket's key, if it is parked or resumed.
+	ticket string
+	doubt  doubt
 }
 
 // A doubt is a reason why a grant without a session might have no holder that knows of it. It ends
@@ -396,6 +409,12 @@ func (s *State) newTerms(r *request, until api.Instant) *terms {
 	t.proof = credential.Of(r.proof)
 	if r.manual != nil {
 		t.doubt = doubtOneAttempt
+	}
+	if r.ticket != nil {
+		t.ticket = r.ticket.hash
+		if !r.ticket.resumed {
+			t.proof = credential.Unprovable()
+		}
 	}
 	if r.minHold > 0 {
 		t.minUntil = s.now.Add(r.minHold)

@@ -56,7 +56,7 @@ func (s *State) checkReentry(l *lock, g *grant, r *request, spec *api.LockSpec) 
 	if r.isConversion() { // not plain
 		return s.converts(l, g, spec.Mode), api.Result{}
 	}
-	if g.mode != spec.Mode {
+	if g.mode != spec.Mode || g.ticket != "" { // a resumed grant must be all of its hold
 		return false, api.Result{Status: api.StatusModeConflict}
 	}
 	if n := g.depth(); n >= api.ReentryMax {

@@ -77,6 +77,9 @@ func (s *State) afterGrant(r *request, name string, result *api.Result) {
 	if r.manual != nil {
 		s.completeManualWaits(name, r.key)
 	}
+	if r.ticket != nil {
+		s.putTicket(*r.ticket, api.GrantRef{Session: r.session, Grant: result.Grant})
+	}
 }
 
 // beforeGrantEnds precedes the removal of the rows of g's grant.
@@ -84,6 +87,9 @@ func (s *State) beforeGrantEnds(g *grant, rows []*grant, why api.Status) {
 	s.endKey(g)
 	if g.kind == holderValue {
 		s.leaveTrace(g.name)
+	}
+	if g.ticket != "" {
+		s.tickets.Delete(s.ticket(g.ticket))
 	}
 	s.jobTable.Lose(g.id, why)
 	if s.listeners.Len() > 0 {

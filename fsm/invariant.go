@@ -35,6 +35,7 @@ func (s *State) Check() (err error) {
 			c.entries, c.waiting, s.queues.Len(), s.onBehalf.Len(), c.onBehalf)
 	}
 	c.guests()
+	c.tickets()
 	c.listeners()
 	c.demands()
 	c.etcdKeys()
@@ -74,6 +75,8 @@ type checker struct {
 	last   *grant               // the previous grant, in ID order
 	keys   int                  // idempotency keys of grants
 	timed  int                  // deadlines that need a timer
+
+	ticketed int // rows that name a ticket
 
 	entries  int    // queue entries, counted by waiter
 	waiting  int    // queue entries, counted by lock
@@ -216,6 +219,9 @@ func (c *checker) grant(g *grant) bool {
 		return c.broken("I4: grant %d is not among the holders of %q", g.id, g.name)
 	case !c.s.isKnown(g.session) || g.id > c.s.lastGrant || g.kind != holderClient && g.session != api.ReservedSession:
 		return c.broken("I4: grant %d of %q has no session", g.id, g.name)
+	}
+	if g.ticket != "" {
+		c.ticketed++
 	}
 	first := c.last == nil || c.last.session != g.session || c.last.id != g.id
 	if !first && (c.last.timer != g.timer || c.last.until != g.until || c.last.holder() != g.holder() ||

@@ -45,6 +45,7 @@ const (
 	withReclaims
 	withTraces
 	withTickets
+	withStages // and all else that tickets can do from api.LevelParks
 	featuresEnd
 
 	allFeatures      = featuresEnd - 1
@@ -81,6 +82,10 @@ var moves = []struct {
 	{withTickets, 10, (*generator).detach},
 	{withTickets, 12, (*generator).resume},
 	{withTickets, 5, (*generator).free},
+	{withStages, 12, (*generator).handOff},
+	{withStages, 14, (*generator).resumeStage},
+	{withStages, 4, (*generator).finish},
+	{withStages, 3, (*generator).free},
 }
 
 // dice return a number from 0 to n-1. If rapid rolls them, a failure shrinks towards 0.

@@ -54,7 +54,7 @@ func (s *State) Restored() bool {
 func (s *State) Predecessors() []string { return s.recovery.clusters }
 
 // Stores reports whether anything outlasts all sessions and a grace period: a stored value, a job,
-// or a long hold without a session.
+// a ticket, or a long hold without a session.
 func (v *View) Stores() bool {
 	for g := range v.grants.Ascend {
 		if g.session != api.ReservedSession {
@@ -64,7 +64,7 @@ func (v *View) Stores() bool {
 			return true
 		}
 	}
-	return v.stored.Len()+v.jobs.Len() > 0
+	return v.stored.Len()+v.jobs.Len()+v.tickets.Len() > 0
 }
 
 // isLongHold reports whether a grant without a session lasts too long to be waited out.
@@ -206,7 +206,7 @@ func (s *State) LongestLease() (longest api.Duration) {
 		if g.session != api.ReservedSession {
 			break // ReservedSession sorts first
 		}
-		if g.kind != holderNobody {
+		if g.kind != holderNobody && !s.isParked(g) && !g.isDetached() { // nothing works under those
 			cover(g.span)
 		}
 	}
@@ -272,11 +272,14 @@ func decodeInherited[E any](body, mark string, code func(*codec.Coder[[]byte], *
 
 // validRecoveryBody reports whether the Body of an OpRecover is well formed. Command.Validate
 // cannot check that, because the body consists of the state's own records.
-func validRecoveryBody(body string) bool {
+func validRecoveryBody(body string, level api.Level) bool {
 	_, keys := DecodeKeyspaceRequest(body)
 	_, values := decodeInherited(body, codec.StoredMark, codeStored)
 	_, jobs := decodeInherited(body, codec.JobsMark, jobs.Code)
-	_, holds := decodeInherited(body, codec.HoldsMark, codeCarriedHold)
+	carried, holds := decodeInherited(body, codec.HoldsMark, codeCarriedHold)
+	if level < api.LevelParks && slices.ContainsFunc(carried, func(h *carriedHold) bool { return h.ticket != nil }) {
+		return false
+	}
 	return body == "" || keys || values || jobs || holds
 }
 
@@ -314,23 +317,20 @@ type carriedHold struct {
 	key      api.Nonce
 	proof    credential.Credential
 	span     api.Duration // 0 means no expiry
+	ticket   *ticket      // or nil; its deadline counts from the end of the grace period
 }
 
-// carriedHolds visits the holds that a recovery from this state carries, in the order of their IDs.
+// withTicket marks the kind of a carried hold that has a ticket.
+const withTicket holderKind = 1 << 6
+
+// carriedHolds visits the holds that a recovery from this state carries: those without a session in
+// the order of their IDs, and then the resumed grants of sessions.
 func (s *State) carriedHolds(visit func(*carriedHold) bool) {
 	for g := range s.grants.Ascend {
 		if g.session != api.ReservedSession {
-			return // ReservedSession sorts first
+			break // ReservedSession sorts first
 		}
-		h := &carriedHold{
-			spec: api.LockSpec{
-				Name: g.name, Kind: s.lock(g.name).kindOf(g.mode), Mode: g.mode, Permits: g.permits, Limit: g.limit,
-			},
-			kind: g.kind, owner: g.owner, identity: g.identity.Title(), id: g.id, token: g.token, key: g.key, proof: g.proof,
-		}
-		if g.until > 0 {
-			h.span = min(max(g.span, s.spanTo(g.until), 1), api.KeyTTLMax)
-		}
+		h := s.carriedHoldOf(g)
 		switch {
 		case g.kind == holderNobody: // no client relies on it
 			continue
@@ -343,11 +343,57 @@ func (s *State) carriedHolds(visit func(*carriedHold) bool) {
 			return
 		}
 	}
+	//fault:restore-drops-resumed-lock skip
+	s.carriedResumes(visit)
+}
+
+func (s *State) carriedHoldOf(g *grant) *carriedHold {
+	h := &carriedHold{
+		spec: s.specOf(g), kind: g.kind, owner: g.owner, identity: g.identity.Title(), id: g.id, token: g.token,
+		key: g.key, proof: g.proof,
+	}
+	if g.until > 0 {
+		h.span = min(max(g.span, s.spanTo(g.until), 1), api.KeyTTLMax)
+	}
+	if g.ticket != "" {
+		t := *s.ticket(g.ticket)
+		t.deadline = api.Instant(s.spanTo(t.deadline))
+		h.ticket = &t
+	}
+	return h
+}
+
+// carriedResumes visits the grants that sessions have resumed, parked as if the sessions had ended.
+func (s *State) carriedResumes(visit func(*carriedHold) bool) {
+	for t := range s.tickets.Ascend {
+		rows := s.namesOf(t.Session, t.Grant)
+		if t.Session == api.ReservedSession || !s.staysDetached(rows[0]) {
+			continue
+		}
+		for _, g := range rows {
+			h := s.carriedHoldOf(g)
+			h.owner, h.identity, h.key, h.proof = t.owner, t.identity, api.Nonce{}, credential.Unprovable()
+			h.span, h.ticket = s.spanTo(t.deadline), t.parked()
+			if !visit(h) {
+				return
+			}
+		}
+	}
 }
 
 func codeCarriedHold[T string | []byte](x *codec.Coder[T], h *carriedHold) {
 	api.CodeSpec(x, &h.spec)
-	codec.Number(x, &h.kind)
+	kind := h.kind
+	if h.ticket != nil {
+		kind |= withTicket
+	}
+	codec.Number(x, &kind)
+	if x.Reads && kind&withTicket != 0 {
+		h.ticket = new(ticket)
+	}
+	if h.kind = kind &^ withTicket; h.ticket != nil {
+		codeTicket(x, h.ticket)
+	}
 	x.Text(&h.owner, api.ValueSizeMax)
 	x.Text(&h.identity, api.IdentitySizeMax)
 	codec.Number(x, &h.id)
@@ -368,6 +414,10 @@ func (s *State) carry(holds []*carriedHold) {
 		l := s.useLock(&h.spec)
 		s.own(s.session(api.ReservedSession)) // loadGrant counts in it
 		t := terms{key: h.key, proof: h.proof, span: h.span, identity: s.quotas.Identify(h.identity), doubt: doubtCarried}
+		if h.ticket != nil {
+			t.ticket, h.ticket.since = h.ticket.hash, s.now
+			s.putTicket(*h.ticket, api.GrantRef{Grant: h.id})
+		}
 		g := &grant{
 			era: s.era, id: h.id, kind: h.kind, owner: h.owner, token: h.token, since: s.now, terms: s.terms.keep(t),
 			name: h.spec.Name, mode: h.spec.Mode, permits: h.spec.Permits, limit: h.spec.Limit,
@@ -383,6 +433,11 @@ func (s *State) timeCarriedHolds() {
 	for _, first := range s.grantsOf(api.ReservedSession) {
 		if first.span == 0 {
 			continue
+		}
+		if t := s.ticket(first.ticket); t != nil && t.deadline > 0 {
+			later := *t
+			later.deadline += s.recovery.graceEnd
+			s.tickets.ReplaceOrInsert(&later)
 		}
 		until := s.recovery.graceEnd.Add(first.span)
 		timer := s.timers.add(until, timerGrant, uint64(first.id), api.ReservedSession)
@@ -406,7 +461,7 @@ type Carried struct {
 	Lasts api.Duration
 }
 
-// Carried returns the holds that a recovery from this state carries, oldest first.
+// Carried returns the holds that a recovery from this state carries.
 func (s *State) Carried() (all []Carried) {
 	for h := range s.carriedHolds {
 		all = append(all, h.describe())

@@ -71,7 +71,8 @@ func (s *State) convertible(r *request, c *api.Command) api.Result {
 			return api.Refused(api.StatusKindConflict, i)
 		case rows[at].mode != spec.Mode && rows[at].depth() > 1: // the hold's other grants would change mode too
 			return api.Refused(api.StatusModeConflict, i)
-		case rows[at].mode != spec.Mode && s.hasGuest(spec.Name): // a guest is exclusive, like its host
+		case rows[at].mode != spec.Mode && s.hasGuest(spec.Name), // a guest is exclusive, like its host
+			rows[at].ticket != "": // its ticket states the mode
 			return api.Refused(api.StatusModeConflict, i)
 		}
 	}

@@ -62,6 +62,7 @@ const (
 	recordWindDown
 	recordTraces
 	recordPresenceUpdate // from api.LevelSkipsAll
+	recordTicket         // from api.LevelParks
 )
 
 // A snapshotWriter buffers records for large writes.
@@ -93,6 +94,8 @@ func (v *View) write(w io.Writer, ids *identityTable, code secretCoders) (int64,
 	writeAll(sw, recordLock, v.locks.Ascend, codeLock)
 	//fault:snapshot-drops-grants skip
 	writeAll(sw, recordGrant, v.grants.Ascend, code.grant)
+	//fault:snapshot-drops-tickets skip
+	writeAll(sw, recordTicket, v.tickets.Ascend, codeTicket)
 	//fault:snapshot-drops-waiters skip
 	writeAll(sw, recordWaiter, v.parked.Ascend, code.waiter)
 	writeAll(sw, recordGuest, v.waitingGuests, codeGuest)

@@ -152,6 +152,8 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte], ids *identityTable, gran
 		g := &grant{terms: noTerms}
 		ids.codeGrant(x, g)
 		return grants.load(g)
+	case recordTicket:
+		return s.loadTicket(read(x, codeTicket))
 	case recordWaiter:
 		return s.loadWaiter(read(x, ids.codeWaiter))
 	case recordGuest:

@@ -120,6 +120,7 @@ type content struct {
 	disconnections  ordered.Tree[*disconnection]  // by session
 	presenceUpdates ordered.Tree[*presenceUpdate] // by session
 	listeners       ordered.Tree[*listener]       // by session, grant
+	tickets         ordered.Tree[*ticket]         // by hash
 	backlog         ordered.Tree[*postponed]
 }
 
@@ -180,6 +181,7 @@ func NewAt(level api.Level) *State {
 			disconnections:  ordered.New(disconnectionLess),
 			presenceUpdates: ordered.New(presenceUpdateLess),
 			listeners:       ordered.New(listenerLess),
+			tickets:         ordered.New(ticketLess),
 			backlog:         ordered.New(postponedLess),
 		},
 		budget:       standardSteps,

@@ -76,6 +76,13 @@ func ParseWith(
 //fault:any-ticket-resumes
 //fault:old-ticket-survives
 //fault:any-release-frees
+//fault:revoked-lock-stays-detached
+//fault:finished-ticket-stays
+//fault:finish-ends-running-work
+//fault:handoff-ends-earlier-ticket
+//fault:abandoned-handoff-frees
+//fault:restore-drops-resumed-lock
+//fault:deadlock-rejects-resumer
 func TestStories(t *testing.T) { runStories(t, false) }
 
 // TestStoriesAcrossRestore runs each storybook again. It encodes and decodes every entry, and
@@ -84,6 +91,7 @@ func TestStories(t *testing.T) { runStories(t, false) }
 //
 //fault:snapshot-drops-waiters
 //fault:snapshot-drops-grants
+//fault:snapshot-drops-tickets
 func TestStoriesAcrossRestore(t *testing.T) { runStories(t, true) }
 
 // storybooks returns the paths of all storybooks. Those about edge cases are not in package story,
@@ -105,6 +113,9 @@ func runStories(t *testing.T, restoring bool) {
 		t.Run(strings.TrimSuffix(filepath.Base(book), ".txt"), func(t *testing.T) {
 			r := newStoryRunner()
 			r.restoring = restoring
+			if filepath.Base(book) == "detach.txt" { // they are about the rules of that level
+				r.s = NewAt(api.LevelTickets)
+			}
 			datadriven.RunTest(t, book, func(t *testing.T, d *datadriven.TestData) string {
 				return r.run(t, d)
 			})
@@ -143,7 +154,7 @@ func (r *storyRunner) run(t testing.TB, d *datadriven.TestData) string {
 		printState(&b, r.s)
 	case "backup":
 		old := backupOf(t, r.s)
-		r.s, r.bodies = New(), old.Inheritance()
+		r.s, r.bodies = NewAt(old.level), old.Inheritance()
 		fmt.Fprintf(&b, "%d parts, and a grace period of %s\n", len(r.bodies), instant(api.Instant(old.LongestLease())))
 		for _, c := range old.Carried() {
 			printCarried(&b, c)

@@ -44,7 +44,7 @@ func (s *State) ViewAt(now api.Instant) *View {
 	v.backlog = ordered.Clone(s.backlog)
 	v.jobs = ordered.Clone(s.jobs)
 	v.disconnections, v.listeners = ordered.Clone(s.disconnections), ordered.Clone(s.listeners)
-	v.presenceUpdates = ordered.Clone(s.presenceUpdates)
+	v.presenceUpdates, v.tickets = ordered.Clone(s.presenceUpdates), ordered.Clone(s.tickets)
 	v.accounts, v.total = s.quotas.Accounts(), s.quotas.Totals()
 	if !s.space.Unused() {
 		v.space = s.space.View(keyspace.Revision(s.LastToken()), int64(v.now))

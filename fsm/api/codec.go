@@ -114,7 +114,7 @@ func (c *Command) codeOperands(x *codec.Coder[string]) {
 		c.codeNames(x)
 	case OpAbandon:
 		codec.Number(x, &c.Target)
-	case OpRecall:
+	case OpRecall, OpFinish:
 		c.codeNames(x)
 	case OpKeep:
 		codec.Number(x, &c.Grant)
@@ -169,22 +169,28 @@ func (c *Command) codeWithin(x *codec.Coder[string]) {
 
 // codeBehalf codes Behalf and the fields that only commands on behalf of another have.
 func (c *Command) codeBehalf(x *codec.Coder[string]) {
+	c.codeBeneficiary(x)
+	switch {
+	case c.Behalf == BehalfSelf:
+	case c.Op == OpAcquire:
+		CodeNonce(x, &c.Nonce)
+		codec.Number(x, &c.Expires)
+	default:
+		c.codeNames(x)
+	}
+}
+
+// codeBeneficiary codes Behalf, and the credential of the party that it names.
+func (c *Command) codeBeneficiary(x *codec.Coder[string]) {
 	codec.Number(x, &c.Behalf)
 	x.Check(c.Behalf < behalfEnd)
 	switch c.Behalf {
 	case BehalfSelf:
-		return
 	case BehalfNobody:
 		codec.Fixed(x, &c.Proof)
 	case BehalfAnother:
 		codec.Number(x, &c.For)
 		x.Bytes(c.Secret[:])
-	}
-	if c.Op == OpAcquire {
-		CodeNonce(x, &c.Nonce)
-		codec.Number(x, &c.Expires)
-	} else {
-		c.codeNames(x)
 	}
 }
 

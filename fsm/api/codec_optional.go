@@ -33,6 +33,8 @@ const (
 	withForce
 	withResume
 	withFrees
+	withStage
+	withBehalf // only in OpDetach, whose operands have no place for it
 
 	// flagFields have no bytes of their own.
 	flagFields = withDetect | withNotify | withVoid | withOwn | withOrphaned | withForce | withResume | withFrees
@@ -46,11 +48,13 @@ func (o Op) optional() fields {
 	switch o {
 	case OpAcquire:
 		return withSalt | withDetect | withNotify | withWithin | withMinHold | withMaxWaiters |
-			withNeed | withConverts | withHoldKey | withManual | withJob | withResume
+			withNeed | withConverts | withHoldKey | withManual | withJob | withResume | withStage
 	case OpRelease:
 		return withVoid | withOwn | withJob | withFrees
 	case OpDetach:
-		return withHoldKey
+		return withHoldKey | withStage | withBehalf
+	case OpFinish:
+		return withHoldKey | withStage
 	case OpClose:
 		return withOrphaned | withJob
 	case OpJob:
@@ -95,7 +99,9 @@ func (c *Command) optional() fields {
 		withJob.when(c.Job != nil) |
 		withForce.when(c.Force) |
 		withResume.when(c.Resume) |
-		withFrees.when(c.Frees)
+		withFrees.when(c.Frees) |
+		withStage.when(c.Stage != 0) |
+		withBehalf.when(c.Op == OpDetach && c.Behalf != BehalfSelf)
 }
 
 // codeFields codes which optional fields follow the operands.
@@ -157,6 +163,12 @@ func (c *Command) codeRare(x *codec.Coder[string], has fields) {
 	}
 	if has&withObserved != 0 {
 		codec.Number(x, &c.Observed)
+	}
+	if has&withStage != 0 {
+		codec.Number(x, &c.Stage)
+	}
+	if has&withBehalf != 0 {
+		c.codeBeneficiary(x)
 	}
 	if has&withJob != 0 {
 		if x.Reads {

@@ -1,6 +1,6 @@
 package api
 
-// Behalf says whom an acquire, release or extension is for. A node acts on behalf of clients that
+// Behalf says whom an acquire, release, extension or detach is for. A node acts on behalf of clients that
 // have no connection of their own, such as HTTP clients. The node's session (the sender) sequences
 // the command, waits in the queue and receives the event. The grant belongs to another session, or
 // to none.
@@ -81,14 +81,17 @@ type Command struct {
 	// Salt makes the acquire differ from the same acquire by a copy of its sender. A retry must
 	// have the same salt. 0 means none. See endCopied in fsm/session.go.
 	Salt uint32
+	// Stage is that of the ticket whose key is HoldKey.
+	Stage Stage
 	// Detect makes the acquire fail with StatusDeadlock if it would wait forever because others
 	// wait for what its owner holds. See fsm/deadlock.go. It also applies to an acquire that does
 	// not wait, if a grant in Within holds one of its names.
 	Detect bool
 	// Notify makes the grant, which must belong to a session, accept recalls: see fsm/recall.go.
 	Notify bool
-	// Resume makes the acquire resume the detached hold with HoldKey: see fsm/ticket.go. The status
-	// is StatusBusy if another grant has, and StatusNotHeld if there is no such hold.
+	// Resume makes the acquire take over the locks that were detached with HoldKey: see
+	// fsm/ticket.go. The status is StatusBusy if another grant has, and StatusNotHeld if the ticket
+	// is no longer valid.
 	Resume bool
 
 	// Changing or ending a grant or a wait: OpRelease, OpExtend, OpKeep, OpDetach, OpAbandon,
@@ -97,7 +100,7 @@ type Command struct {
 	// Void marks the release of a grant that the client never received, so that MinHold does not
 	// apply.
 	Void bool
-	// Frees makes the release of a resumed grant end its detached hold too.
+	// Frees makes the release of a resumed grant free its locks, and so end its ticket.
 	Frees bool
 	// Own marks a BehalfNobody release from a client without rights to the name. The grant must
 	// then belong to its Identity, since the proof alone might be stolen.

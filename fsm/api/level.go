@@ -21,6 +21,10 @@ const LevelTickets Level = 2
 // sessions. Below it, the request is rejected all the same, but its cycle can be incomplete.
 const LevelTracesCycles Level = 2
 
+// LevelParks is the level from which a detached grant changes hands, instead of becoming a hold
+// with a guest. It brings OpFinish, stages, and tickets for every kind of grant.
+const LevelParks Level = 3
+
 // LevelReleased is the highest level of the previous release, which is the oldest build that this
 // one runs beside. A state at a lower level still opens, and keeps that level's rules.
 const LevelReleased Level = 2
@@ -43,8 +47,12 @@ func (c *Command) Needs() Level {
 	if c.needsTestLevel() {
 		return LevelLatest
 	}
-	if c.usesTickets() {
+	switch {
+	case !c.usesTickets():
+		return LevelFirst
+	case c.Op == OpFinish, c.Stage != 0, c.Behalf != BehalfSelf, c.Resume && c.MaxHold != 0:
+		return LevelParks
+	default:
 		return LevelTickets
 	}
-	return LevelFirst
 }

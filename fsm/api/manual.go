@@ -48,8 +48,8 @@ func HashHoldKey(key string) string {
 	return hex.EncodeToString(sum[:codec.KeyHashSize/2])
 }
 
-// mayHaveHoldKey reports whether c's hold key is valid: only a detach, and an acquire that is not
+// mayHaveHoldKey reports whether c's hold key is valid: only a ticket, and an acquire that is not
 // a conversion, can have one.
 func (c *Command) mayHaveHoldKey() bool {
-	return (c.Op == OpAcquire || c.Op == OpDetach) && len(c.HoldKey) <= HoldKeySizeMax && c.Converts == 0
+	return (c.Op == OpAcquire || c.presentsTicket()) && len(c.HoldKey) <= HoldKeySizeMax && c.Converts == 0
 }

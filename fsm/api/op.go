@@ -49,7 +49,7 @@ const (
 	//
 	//	fields   Specs, Owner, Wait, MaxHold
 	//	options  MinHold, Within, Converts, HoldKey, Manual, Need, MaxWaiters, Salt, Detect, Notify,
-	//	         Resume, Job, Clock
+	//	         Resume, Stage, Job, Clock
 	//	behalf   Behalf, Nonce, Expires, Proof, For, Secret
 	//	result   Grant, Token, Rest, Until, Count, Session, Includes, Tick
 	OpAcquire
@@ -72,7 +72,7 @@ const (
 
 	// OpAbandon withdraws the acquire whose seq is Target. A waiting acquire leaves the queue, a
 	// granted one is released, and one that has not arrived will never execute. It withdraws an
-	// OpDetach likewise: its hold ends, unless it has been resumed.
+	// OpDetach likewise: its locks are freed, unless they were resumed or an earlier ticket is valid.
 	//
 	//	fields   Target
 	OpAbandon
@@ -171,14 +171,22 @@ const (
 	//	fields   For, Target
 	OpReclaim
 
-	// OpDetach replaces one of the sender's grants, of the one name in Specs, by a hold that lasts
-	// for MaxHold, and that an acquire with the same HoldKey can resume: see fsm/ticket.go. The
-	// status is StatusModeConflict unless the grant is all that holds one lock, exclusively.
+	// OpDetach ends a grant, whose names are in Specs, and keeps its locks for MaxHold. Meanwhile an
+	// acquire with the same HoldKey can resume them: see fsm/ticket.go. The status is
+	// StatusModeConflict if the grant cannot be detached.
 	//
 	//	fields   Grant, Specs, MaxHold
-	//	options  HoldKey
-	//	result   Grant, Token, Until
+	//	options  HoldKey, Stage
+	//	behalf   Behalf, Proof, For, Secret
+	//	result   Grant, Token, Rest, Until, KeepsTicket
 	OpDetach
+
+	// OpFinish ends the ticket whose names are in Specs. Its locks are freed now or, if a worker has
+	// resumed them, when that grant ends. The status is StatusNotHeld if the ticket is no longer valid.
+	//
+	//	fields   Specs
+	//	options  HoldKey, Stage
+	OpFinish
 
 	opEnd // one past the last op that this build knows
 )
@@ -228,6 +236,7 @@ var ops = [opEnd]opInfo{
 	OpWindDown:   {"wind-down", ClassNonce, inGracePeriod},
 	OpReclaim:    {"reclaim", ClassNonce, 0},
 	OpDetach:     {"detach", ClassSeq, fromClients | bySession},
+	OpFinish:     {"finish", ClassSeq, fromClients | bySession},
 }
 
 func (o Op) info() opInfo {

@@ -53,6 +53,13 @@ func (r *Result) Cycle() (cycle []Link, ok bool) {
 	return decodeLinks(r.body)
 }
 
+// MarkStaysDetached records that the last lock in the cycle of a StatusDeadlock was resumed.
+func (r *Result) MarkStaysDetached() { r.value = 1 }
+
+// StaysDetached reports whether the last lock in the cycle of a StatusDeadlock stays held for its
+// ticket if the refused request's work fails. A retry can then meet the same cycle.
+func (r *Result) StaysDetached() bool { return r.Status == StatusDeadlock && r.value != 0 }
+
 // SetCycle replaces the cycle of a StatusDeadlock.
 func (r *Result) SetCycle(cycle []Link) { r.body = encodeLinks(cycle) }
 

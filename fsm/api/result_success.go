@@ -30,6 +30,13 @@ func (r *Result) MarkRecalled() { r.value = 1 }
 // WasRecalled reports whether the grant of a successful OpKeep was already recalled.
 func (r *Result) WasRecalled() bool { return r.value != 0 }
 
+// MarkKeepsTicket records that an earlier ticket can still resume the locks of an OpDetach.
+func (r *Result) MarkKeepsTicket() { r.value = 1 }
+
+// KeepsTicket reports whether an earlier ticket can still resume the locks of a successful OpDetach.
+// Otherwise only the new ticket or the deadline can free them.
+func (r *Result) KeepsTicket() bool { return r.value != 0 }
+
 // Renewed returns the result of a successful OpRenew or OpAttach.
 func Renewed(session SessionID, lastEvent EventID) Result {
 	return Result{Status: StatusOK, Session: session, value: uint64(lastEvent)}

@@ -1,12 +1,13 @@
 package api
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
-// The value of a detached hold is "detached HASH by LABEL", a tab and the owner.
+// The owner of a detached lock is "detached HASH by LABEL", a tab and the owner.
 const (
 	detachedMark  = "detached "
 	detachedBy    = " by "
@@ -20,7 +21,7 @@ type Detached struct {
 	Owner   string // of the grant that it has replaced
 }
 
-// DetachedValue returns the value of a detached hold.
+// DetachedValue returns the owner of a detached lock, which below LevelParks is a value hold.
 func DetachedValue(keyHash, label, owner string) string {
 	return detachedMark + keyHash + detachedBy + strings.ReplaceAll(label, detachedOwner, " ") + detachedOwner + owner
 }
@@ -39,23 +40,31 @@ func ParseDetached(value string) Detached {
 	return Detached{KeyHash: rest[:codec.KeyHashSize], Label: label, Owner: owner}
 }
 
-// usesTickets reports whether a command detaches a grant, or resumes or frees a detached hold.
-func (c *Command) usesTickets() bool { return c.Op == OpDetach || c.Resume || c.Frees }
+// A Stage numbers the tickets that share one key. A worker that hands its lock on gives a ticket of
+// the next stage. Only one exclusive lock can have stage 0, which is all that LevelTickets knows.
+type Stage uint32
+
+// usesTickets reports whether a command detaches a grant, or resumes or frees a detached one.
+func (c *Command) usesTickets() bool { return c.presentsTicket() || c.Frees || c.Stage != 0 }
+
+// presentsTicket reports whether the command's Specs, HoldKey and Stage are a ticket.
+func (c *Command) presentsTicket() bool { return c.Op == OpDetach || c.Op == OpFinish || c.Resume }
 
 func (c *Command) validateTicket() flaw {
 	switch {
-	case c.Behalf != BehalfSelf, c.Job != nil,
+	case c.Job != nil, c.Manual != nil, c.Stage != 0 && !c.presentsTicket(),
 		c.Resume && c.Op != OpAcquire, c.Frees && (c.Op != OpRelease || c.Void):
 		return flaw{Status: StatusInvalid}
 	case c.Frees:
 		return flaw{}
 	case c.HoldKey == "":
 		return flaw{Status: StatusInvalid}
-	case len(c.Specs) != 1 || !ValidName(c.Specs[0].Name):
+	case len(c.Specs) == 0, len(c.Specs) > SpecsMax, len(c.Specs) > 1 && c.Stage == 0,
+		slices.ContainsFunc(c.Specs, func(spec LockSpec) bool { return !ValidName(spec.Name) }):
 		return invalid(LimitName)
 	case c.Op == OpDetach && (c.MaxHold <= 0 || c.MaxHold > MaxHoldMax):
 		return invalid(LimitMaxHold)
-	case c.Resume && (c.Specs[0].Mode != Exclusive || c.Wait != 0 || c.MaxHold != 0 || c.MinHold != 0 || c.Need != 0):
+	case c.Resume && (c.Stage == 0 && c.Specs[0].Mode != Exclusive || c.Wait != 0 || c.MinHold != 0 || c.Need != 0):
 		return flaw{Status: StatusInvalid}
 	}
 	return flaw{}

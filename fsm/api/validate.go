@@ -204,7 +204,7 @@ func (c *Command) validateBehalf() flaw {
 			return flaw{Status: StatusInvalid}
 		}
 		return flaw{}
-	case c.Behalf >= behalfEnd || !acquire && !named,
+	case c.Behalf >= behalfEnd || !acquire && !named && c.Op != OpDetach,
 		(c.Behalf == BehalfAnother) != (c.For != ReservedSession), c.For == c.Session:
 		return flaw{Status: StatusInvalid}
 	case named && (len(c.Specs) != 1 || !ValidName(c.Specs[0].Name)):

@@ -169,6 +169,8 @@ func parseSubject(t testing.TB, c *api.Command, subject string) {
 		for name := range strings.SplitSeq(subject, ",") {
 			c.Specs = append(c.Specs, api.LockSpec{Name: parseText(t, name), Kind: api.KindLock, Mode: api.Exclusive})
 		}
+	case api.OpFinish:
+		parseOption(t, c, "names", subject)
 	case api.OpRelease, api.OpExtend, api.OpKeep, api.OpDetach:
 		c.Grant = api.GrantID(Number(t, subject, "g"))
 	case api.OpAbandon:
@@ -235,6 +237,10 @@ func parseOption(t testing.TB, c *api.Command, key, value string) {
 		c.Nonce = nonce(value)
 	case "name":
 		c.Specs = []api.LockSpec{{Name: parseText(t, value)}}
+	case "names":
+		for name := range strings.SplitSeq(value, ",") {
+			c.Specs = append(c.Specs, api.LockSpec{Name: parseText(t, name)})
+		}
 	case "and":
 		if value == "nothing" {
 			c.Specs = nil
@@ -285,6 +291,8 @@ func parseRareOption(t testing.TB, c *api.Command, key, value string) {
 		c.HoldKey = parseText(t, value)
 	case "resume":
 		c.Resume = true
+	case "stage":
+		c.Stage = api.Stage(Number(t, value, ""))
 	case "frees":
 		c.Frees = true
 	case "notify":

@@ -40,8 +40,9 @@
 //	s1#2 acquire NAME[,NAME...] [wait=0|D|forever] [owner=TEXT] [max=D]
 //	    [min=D] [waiters=N] [detect] [within=s1/g1/SECRET,...] [mode=shared,...]
 //	    [permits=N,... limit=N,...] [for=s2|none key=NONCE secret=TEXT]
-//	    [holdkey=TEXT|rawkey=TEXT] [notify] [resume]
-//	s1#3 detach g1 name=NAME holdkey=TEXT max=D
+//	    [holdkey=TEXT|rawkey=TEXT] [notify] [resume [stage=N]]
+//	s1#3 detach g1 name=NAME|names=NAME,... holdkey=TEXT max=D [stage=N] [for=s2|none]
+//	s1#3 finish NAME[,NAME...] holdkey=TEXT [stage=N]
 //	s1#3 release g1 [void] [frees] [own] [for=s2|none name=NAME secret=TEXT]
 //	s1#4 extend g1 max=D
 //	s1#5 abandon #2
