@@ -14,6 +14,8 @@ type DeadlockError struct {
 	// in. It is empty if the service did not report it. Names that the client has no right to read
 	// are empty.
 	Cycle []api.Link
+	// StaysDetached is api.Result.StaysDetached.
+	StaysDetached bool
 }
 
 // Error lists the cycle, one link per line.
@@ -21,6 +23,10 @@ func (e *DeadlockError) Error() string {
 	text := ErrDeadlock.Error()
 	for _, l := range e.Cycle {
 		text += "\n  " + usertext.Line(l.String())
+	}
+	if e.StaysDetached {
+		text += "\nIf this worker fails, its lock stays held for its ticket, so a retry can meet the same cycle: " +
+			"discard the ticket, or detach all of these locks as one"
 	}
 	return text
 }

@@ -114,7 +114,7 @@ func ErrorOf(r api.Result) error {
 		return tickErrorOr(ErrNotAcquired, &r)
 	case api.StatusDeadlock:
 		links, _ := r.Cycle()
-		return &DeadlockError{Cycle: ShownLinks(links)}
+		return &DeadlockError{Cycle: ShownLinks(links), StaysDetached: r.StaysDetached()}
 	case api.StatusNotDue:
 		return tickErrorOr(ErrNotDue, &r)
 	case api.StatusBadTick:

@@ -39,6 +39,7 @@ type streamMessage struct {
 	Grant   api.GrantID     `json:"grant,omitempty,string"`
 	Tokens  []string        `json:"tokens,omitempty"`
 	Count   uint32          `json:"count,omitempty"`
+	Keeps   bool            `json:"keeps_ticket,omitempty"`
 	Lock    json.RawMessage `json:"lock,omitempty"`
 	Tick    *streamTick     `json:"tick,omitempty"`
 	Blocker *blocker        `json:"blocked_by,omitempty"`
@@ -79,6 +80,7 @@ func newResultMessage(id api.Seq, r *api.Result) streamMessage {
 		m.Until = int64(r.Until) / int64(api.Millisecond)
 		if r.Count > 0 { // an acquire
 			m.Grant, m.Count = r.Grant, r.Count
+			m.Keeps = r.KeepsTicket() // the other use of that detail, Need, is not in this protocol
 			for _, token := range append([]api.Token{r.Token}, r.Rest.All()...) {
 				m.Tokens = append(m.Tokens, strconv.FormatUint(uint64(token), 10))
 			}

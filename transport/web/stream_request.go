@@ -75,7 +75,9 @@ type streamRequest struct {
 	Frees         bool         `json:"frees"`
 	Resume        bool         `json:"resume"`
 	HoldKey       string       `json:"hold_key"`
+	Stage         api.Stage    `json:"stage"`
 	Name          string       `json:"name"`
+	Names         []string     `json:"names"`
 	Brief         bool         `json:"brief"`
 	Value         string       `json:"value"`
 	Base64        []byte       `json:"value_base64"`
@@ -143,11 +145,13 @@ func (q *streamRequest) command(session api.SessionID, proof uint64) (api.Comman
 		c.MaxHold, c.MinHold = api.Duration(hold), api.Duration(least)
 		err = cmp.Or(err, leastErr, q.addLocks(&c), q.addOwner(&c), q.addWait(&c, proof), q.addJob(&c))
 		c.Salt = q.Salt
-		c.Resume, c.HoldKey = q.Resume, q.HoldKey
+		c.Resume, c.HoldKey, c.Stage = q.Resume, q.HoldKey, q.Stage
 	case "detach":
-		c.Op, c.Grant = api.OpDetach, q.Grant
-		c.Specs = []api.LockSpec{{Name: q.Name}}
-		c.HoldKey, c.MaxHold = q.HoldKey, api.Duration(hold)
+		c.Op, c.Grant, c.MaxHold = api.OpDetach, q.Grant, api.Duration(hold)
+		err = cmp.Or(err, q.addTicket(&c))
+	case "finish":
+		c.Op = api.OpFinish
+		err = cmp.Or(err, q.addTicket(&c))
 	case "release":
 		c.Op, c.Grant = api.OpRelease, q.Grant
 		c.Void, c.Frees = q.Void, q.Frees
@@ -174,8 +178,8 @@ func (q *streamRequest) command(session api.SessionID, proof uint64) (api.Comman
 	case "close":
 		c.Op = api.OpClose
 	default:
-		err = notUnderstood(
-			"op must be acquire, abandon, release, detach, extend, watch, store, declare, report, inspect, renew or close")
+		err = notUnderstood("op must be acquire, abandon, release, detach, finish, extend, watch, store, declare, " +
+			"report, inspect, renew or close")
 	}
 	return c, err
 }
@@ -190,6 +194,22 @@ func (q *streamRequest) addLocks(c *api.Command) (err error) {
 		c.Specs[i], err = q.Locks[i].lockSpec(q.Locks[i].Name)
 	}
 	return err
+}
+
+// addTicket adds the ticket of a detach or a finish.
+func (q *streamRequest) addTicket(c *api.Command) error {
+	names := q.Names
+	switch {
+	case len(names) == 0:
+		names = []string{q.Name}
+	case q.Name != "":
+		return invalid("use either name or names, not both")
+	}
+	for _, name := range names {
+		c.Specs = append(c.Specs, api.LockSpec{Name: name})
+	}
+	c.HoldKey, c.Stage = q.HoldKey, q.Stage
+	return nil
 }
 
 // addOwner adds an acquire's owner. Unless the client names one, it is unique, even with a note:

@@ -24,6 +24,7 @@ const (
 	ExitNotHeld       = 66  // there was nothing to release or to resume
 	ExitUnavailable   = 69  // no node with a leader was found
 	ExitSoftware      = 70  // a node stopped because of an error
+	ExitNotFreed      = 73  // resumed work has succeeded, but its lock might stay held
 	ExitLost          = 74  // the lock was lost before the command ended
 	ExitNotAcquired   = 75  // another client held the lock until the timeout
 	ExitDeadlock      = 76  // waiting would have deadlocked

@@ -83,7 +83,10 @@ func newPendingAcquire(ctx context.Context, c *Client, q *Request, wait bool) *p
 	a.cmd.Wait = waitLimit(ctx, wait)
 	a.cmd.MaxHold, a.cmd.MinHold = api.Duration(q.MaxHold), api.Duration(q.MinHold)
 	a.observer = q.Observer
-	a.cmd.HoldKey, a.cmd.Resume = q.HoldKey, q.resumes
+	a.cmd.HoldKey = q.HoldKey
+	if q.resumes != nil {
+		a.cmd.Resume, a.cmd.Stage = true, q.resumes.Stage
+	}
 	a.cmd.Job = c.jobClock.Stamp(q.Job)
 	a.isCampaign = q.Owner != "" && isCampaign(ctx)
 	a.nest(ctx, c, q.Owner != "" && !a.isCampaign)

@@ -43,6 +43,7 @@ type Client struct {
 	running      *running
 	closeLater   sync.Once // starts the goroutine that closes a drained client
 	unreported   unreported
+	finishes     finishes
 	declarations declarations
 	jobClock     jobclient.Clock
 
@@ -151,6 +152,7 @@ func (c *Client) closeDrained(ctx context.Context) error {
 	}
 	//fault:close-ignores-pending-release skip
 	_ = c.awaitAllReleases(ctx) // closing the session releases the rest, but would hide their failures
+	unfinished := c.awaitFinishes(ctx)
 	c.mu.Lock()
 	first := !c.closing
 	c.closing = true
@@ -169,7 +171,7 @@ func (c *Client) closeDrained(ctx context.Context) error {
 	var err error
 	if s != nil {
 		_, err = s.close(ctx, nil)
-		err = c.Explain(cmp.Or(unreported, err))
+		err = c.Explain(cmp.Or(unreported, unfinished, err))
 	}
 	c.declarations.close()
 	c.tasks.Wait() // they all end with the session's context

@@ -14,7 +14,7 @@ func (g *Grant) conversion(to api.Mode) (*pendingAcquire, error) {
 	if c := g.session.client; !c.capabilities.Conversions {
 		return nil, c.unsupported("upgrades and downgrades")
 	}
-	if g.resumed {
+	if g.ticket != nil {
 		return nil, fmt.Errorf("%w: a resumed grant cannot be converted: release it first", backend.ErrInvalid)
 	}
 	a := &pendingAcquire{cmd: api.Command{Op: api.OpAcquire, Owner: g.owner, Converts: g.id}, within: g.within}

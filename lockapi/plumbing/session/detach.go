@@ -3,19 +3,15 @@ package session
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/lease"
+	"github.com/lockd-io/lockd/lockapi/plumbing/ticket"
 )
 
 // A detach replaces a grant with a hold that outlives the session. So either its caller gets the
@@ -32,8 +28,9 @@ var (
 
 // A pendingDetach is a detach without an outcome. It is immutable once it is in Session.detaches.
 type pendingDetach struct {
-	grant *Grant
-	cmd   api.Command
+	grant  *Grant
+	ticket *ticket.Ticket
+	cmd    api.Command
 	// undo abandons cmd. It is numbered in advance, because cmd's number stays unsettled until undo
 	// has its response: if the window filled up behind cmd, undo could never get one.
 	undo api.Command
@@ -44,22 +41,56 @@ type pendingDetach struct {
 	stop context.CancelFunc // ends the caller's wait
 }
 
-// Detach ends the grant, and leaves its lock held for the ticket. See lockapi.Grant.Detach.
-func (g *Grant) Detach(ctx context.Context, maxHold time.Duration) (ticket string, err error) {
+// Detach ends the grant, and leaves its locks held for a new ticket. See lockapi.Grant.Detach.
+func (g *Grant) Detach(ctx context.Context, maxHold time.Duration) (string, error) {
+	t := ticket.New(g.specs())
+	if _, err := g.detach(ctx, t, maxHold); err != nil {
+		return "", err
+	}
+	return t.Text(), nil
+}
+
+// HandOff detaches the grant, and passes the ticket to enqueue, whose error it returns separately.
+// See lockapi.Grant.HandOff.
+func (g *Grant) HandOff(
+	ctx context.Context, maxHold time.Duration, enqueue func(context.Context, string) error,
+) (failure, err error) {
+	t := ticket.New(g.specs())
+	if g.ticket != nil {
+		t = g.ticket.Next()
+	}
+	keepsTicket, err := g.detach(ctx, t, maxHold)
+	if err != nil {
+		return nil, err
+	}
+	isEnqueued := false
+	defer func() { // also after a panic
+		//fault:failed-handoff-keeps-ticket false
+		if !isEnqueued && !keepsTicket {
+			patient, cancel := context.WithTimeout(context.WithoutCancel(ctx), g.TTL())
+			defer cancel()
+			_ = g.session.client.finish(t).await(patient) // it continues, and logs a refusal
+		}
+	}()
+	failure = enqueue(ctx, t.Text())
+	isEnqueued = failure == nil
+	return failure, nil
+}
+
+// detach parks the grant's locks for t. For keepsTicket, see api.Result.KeepsTicket.
+func (g *Grant) detach(ctx context.Context, t *ticket.Ticket, maxHold time.Duration) (keepsTicket bool, err error) {
 	s := g.session
 	if err := cmp.Or(s.client.checkDetaches(), checkMaxHold(maxHold), g.endedError(), g.checkDetachable()); err != nil {
-		return "", err
+		return false, err
 	}
 	within, release := backend.Join(ctx, s.ctx)
 	defer release()
 	within, stop := context.WithCancel(within)
 	defer stop()
-	d := &pendingDetach{grant: g, stop: stop, cmd: api.Command{
-		Op: api.OpDetach, Grant: g.id, Specs: []api.LockSpec{{Name: g.spec.Name}},
-		HoldKey: newTicketKey(), MaxHold: api.Duration(maxHold),
-	}}
+	d := &pendingDetach{grant: g, ticket: t, cmd: t.Command(api.OpDetach), stop: stop}
+	d.cmd.Grant, d.cmd.MaxHold = g.id, api.Duration(maxHold)
 	if err := s.beginDetach(ctx, d); err != nil {
-		return "", cmp.Or(g.endedError(), err)
+		return false, cmp.Or(g.endedError(), err)
 	}
 	overdue := time.AfterFunc(d.ends-s.now(), func() { g.Valid() }) // cancels its contexts
 	defer overdue.Stop()
@@ -67,10 +98,7 @@ func (g *Grant) Detach(ctx context.Context, maxHold time.Duration) (ticket strin
 	if err == nil && r.Status == api.StatusLevel {
 		err = s.confirmRefusal(within, d)
 	}
-	if err := s.endDetach(ctx, d, &r, err); err != nil {
-		return "", err
-	}
-	return formatTicket(d.cmd.HoldKey, g.spec.Name), nil
+	return r.KeepsTicket(), s.endDetach(ctx, d, &r, err)
 }
 
 func (c *Client) checkDetaches() error {
@@ -88,10 +116,6 @@ func (g *Grant) checkDetachable() error {
 		why = "is a job's run: acquire a separate mutex for the worker"
 	case g.term != nil:
 		why = "is a leadership: acquire a separate mutex for the worker"
-	case len(g.rest) > 0:
-		why = "has several locks: acquire and detach each one separately"
-	case g.spec.Mode != api.Exclusive:
-		why = "is shared, or has permits: acquire a mutex or a write lock"
 	case g.count > 1:
 		why = "has re-entered its lock: release it, and detach the owner's first grant"
 	case g.hasMinHold:
@@ -99,8 +123,7 @@ func (g *Grant) checkDetachable() error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("%w: only a plain exclusive grant of one lock can be detached, and this one %s",
-		backend.ErrInvalid, why)
+	return fmt.Errorf("%w: this grant cannot be detached, because it %s", backend.ErrInvalid, why)
 }
 
 // beginDetach numbers d's commands, and adds it to the session. On error nothing was sent.
@@ -221,8 +244,8 @@ func (s *Session) endDetach(ctx context.Context, d *pendingDetach, r *api.Result
 		s.lose(g, errGone)
 		return useError(g.cause)
 	case api.StatusModeConflict:
-		return fmt.Errorf("%w: only a plain exclusive grant of one lock can be detached: "+
-			"release the owner's other grants of it, and acquire it without a hold key or a min hold", backend.ErrConflict)
+		return fmt.Errorf("%w: this grant cannot be detached: release the owner's other grants of its locks, "+
+			"and acquire them without a hold key or a min hold", backend.ErrConflict)
 	default:
 		return backend.ErrorOf(*r)
 	}
@@ -263,7 +286,7 @@ func withdrawnDetachError(why error) error {
 }
 
 // withdrawDetach ends the grant with cause, unless it has ended, and withdraws its undecided detach
-// in the background. That counts as the grant's release, with Frees as given. mu must be held.
+// in the background. That counts as the grant's release, which also ends its ticket if frees is set. mu must be held.
 func (s *Session) withdrawDetach(d *pendingDetach, cause error, frees bool) {
 	g := d.grant
 	s.removeDetach(d)
@@ -278,10 +301,14 @@ func (s *Session) withdrawDetach(d *pendingDetach, cause error, frees bool) {
 		_, over = s.complete(&d.undo, d.sent)
 		s.settleCommand(&d.cmd)
 		if over == nil {
-			_, over = s.complete(&api.Command{Op: api.OpRelease, Grant: g.id, Frees: frees}, 0)
+			_, over = s.complete(&api.Command{Op: api.OpRelease, Grant: g.id}, 0)
 		}
-		if errors.Is(s.cause(), backend.ErrSessionGone) {
-			s.client.Go(func() { s.client.freeStranded(&d.cmd) })
+		isNextStage := g.ticket != nil && g.ticket.Key == d.ticket.Key
+		if errors.Is(s.cause(), backend.ErrSessionGone) && !isNextStage { // only that session could abandon it
+			s.client.finish(d.ticket)
+		}
+		if frees {
+			s.client.finish(g.ticket)
 		}
 		g.released(&api.Result{Status: api.StatusOK}, over) // one of the two finds nothing to end
 	}()
@@ -292,121 +319,4 @@ func (s *Session) withdrawDetaches() {
 	for len(s.detaches) > 0 {
 		s.withdrawDetach(s.detaches[0], backend.ErrClosed, false)
 	}
-}
-
-// freeStranded frees the hold that a detach might have left before its session ended, as in a long
-// partition. Only that session could abandon it, but the next one can resume it.
-func (c *Client) freeStranded(detach *api.Command) {
-	ctx, cancel := context.WithTimeout(Within(c.Draining(), nil), time.Duration(detach.MaxHold))
-	defer cancel()
-	if g, err := c.acquireInSessions(ctx, resumeRequest(detach.HoldKey, detach.Specs[0].Name), false, nil); err == nil {
-		_ = g.Release(ctx) // at worst, the hold expires
-	}
-}
-
-type resumerKey struct{}
-
-type resumer struct{ who, why string }
-
-// WithResumer returns a context whose Resume has a note, as lockapi.Mutex.WithNote adds one.
-func WithResumer(ctx context.Context, who, why string) context.Context {
-	return context.WithValue(ctx, resumerKey{}, resumer{who, why})
-}
-
-// Resume acquires the lock as the guest of its detached hold. See lockapi.Client.Resume.
-func (c *Client) Resume(ctx context.Context, key, name string) (*Grant, error) {
-	q := resumeRequest(key, name)
-	note, _ := ctx.Value(resumerKey{}).(resumer)
-	q.Who, q.Why, q.Invalid = note.who, note.why, c.checkDetaches()
-	return c.Acquire(ctx, q, false)
-}
-
-func resumeRequest(key, name string) *Request {
-	return &Request{Spec: backend.Exclusive(name), HoldKey: key, resumes: true}
-}
-
-// A releaseReason says why a grant is released, which decides the fate of a detached hold.
-type releaseReason uint8
-
-const (
-	byProgram    releaseReason = iota + 1 // it has called Release
-	afterSuccess                          // of the work under the grant
-	afterFailure
-)
-
-func reasonOf(end api.RunEnd) releaseReason {
-	//fault:failed-block-frees-hold true
-	if end.Result == api.RunOK {
-		return afterSuccess
-	}
-	return afterFailure
-}
-
-// Unfinished returns why a function that has returned nil does not count as a success, or nil. work
-// is its context. A function that was told to stop might have done so early, and freeing its
-// detached hold would drop the job.
-func (g *Grant) Unfinished(work context.Context) error {
-	//fault:stopped-block-frees-hold true
-	if !g.resumed || work.Err() == nil || g.Cause() != nil {
-		return nil
-	}
-	return fmt.Errorf("the function was told to stop, so the lock stays held for its ticket: %w", context.Cause(work))
-}
-
-// freesHold reports whether a release also ends the detached hold that the grant has resumed.
-// Otherwise the hold stays for a redelivery. mu must be held.
-func (g *Grant) freesHold(why releaseReason) bool {
-	switch {
-	case !g.resumed, !g.state.isLive(), g.release.isVoid:
-		return false
-	case why == afterSuccess:
-		return g.contexts == nil || g.contexts.workLoss == nil
-	}
-	return why == byProgram
-}
-
-// A ticket is TicketPrefix, the lock's name in base64url without padding, a dot, and the key of a
-// detached hold in hex. All clients share the format. It is a secret, so no error quotes it.
-//
-// The key comes last because its length is fixed. A ticket that is cut short would otherwise name
-// another lock, and its worker would drop the job as one whose hold has ended.
-const (
-	// TicketPrefix begins every ticket.
-	TicketPrefix = "lockd1."
-
-	ticketKeySize = 16 // bytes
-)
-
-func newTicketKey() string {
-	var key [ticketKeySize]byte
-	_, _ = rand.Read(key[:]) // never fails
-	return hex.EncodeToString(key[:])
-}
-
-func formatTicket(key, name string) string {
-	return TicketPrefix + base64.RawURLEncoding.EncodeToString([]byte(name)) + "." + key
-}
-
-// ParseTicket returns a ticket's hold key and lock name, or ErrInvalid. It ignores the white space
-// and byte order mark that files and shells add.
-func ParseTicket(ticket string) (key, name string, err error) {
-	ticket = strings.TrimFunc(ticket, func(r rune) bool { return unicode.IsSpace(r) || r == '\uFEFF' })
-	rest, hasPrefix := strings.CutPrefix(ticket, TicketPrefix)
-	encoded, key, _ := strings.Cut(rest, ".")
-	decoded, _ := base64.RawURLEncoding.DecodeString(encoded) // comparing the ticket finds any error
-	var why string
-	switch name = string(decoded); {
-	case ticket == "":
-		why = "it is empty"
-	case !hasPrefix:
-		why = "it does not begin like a ticket of this version"
-	case len(key) != hex.EncodedLen(ticketKeySize) || strings.Trim(key, "0123456789abcdef") != "":
-		why = "it is cut short, or its key is damaged"
-	case !api.ValidName(name) || formatTicket(key, name) != ticket:
-		why = "its lock name is damaged"
-	default:
-		return key, name, nil
-	}
-	return "", "", fmt.Errorf("%w: malformed ticket: %s; pass on what the detach returned, unchanged",
-		backend.ErrInvalid, why)
 }

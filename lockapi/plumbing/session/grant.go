@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/plumbing/ticket"
 )
 
 // A Grant is the state of one successful acquire. See lockapi.Grant.
@@ -23,12 +24,12 @@ type Grant struct {
 	spec    api.LockSpec   // the first lock
 	rest    []api.HeldView // the other locks
 	owner   string
-	within  chain   // the grants in which it is nested
-	run     *jobRun // nil unless it is for a job
-	term    *term   // nil unless it is a leadership
-	count   uint32  // next to the booleans, which keeps the allocation in its size class
+	within  chain          // the grants in which it is nested
+	run     *jobRun        // nil unless it is for a job
+	term    *term          // nil unless it is a leadership
+	ticket  *ticket.Ticket // nil unless it is resumed
+	count   uint32         // next to the boolean, which keeps the allocation in its size class
 
-	resumed    bool // it is the guest of a detached hold
 	hasMinHold bool
 
 	functions atomic.Int32 // that run under it: see Begin
@@ -58,7 +59,10 @@ func newGrant(s *Session, c *api.Command, r *api.Result) *Grant {
 	}
 	g := s.allocGrant(r.Grant, specs[0], r.Token, r.Until)
 	g.owner, g.count = c.Owner, r.Count
-	g.resumed, g.hasMinHold = c.Resume, c.MinHold != 0
+	g.hasMinHold = c.MinHold != 0
+	if c.Resume {
+		g.ticket = &ticket.Ticket{Specs: specs, Key: c.HoldKey, Stage: c.Stage}
+	}
 	if len(specs) > 1 {
 		tokens := r.Rest.All()
 		g.rest = make([]api.HeldView, len(specs)-1)

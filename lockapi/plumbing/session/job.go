@@ -311,7 +311,7 @@ func (g *Grant) FinishAndClose(ctx context.Context, end api.RunEnd) error {
 	}
 	if g.run == nil {
 		// A store can lose a key in silence, and only a release asks. Nor does a close free a hold.
-		if (c.store != nil || g.resumed) && g.Valid() {
+		if (c.store != nil || g.ticket != nil) && g.Valid() {
 			g.endWork()
 			if err := g.releaseFor(ctx, reasonOf(end)); !errors.Is(err, errEndedAfterWork) {
 				return cmp.Or(err, c.Close(ctx))

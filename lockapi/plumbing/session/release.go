@@ -28,6 +28,7 @@ const (
 type releaseRecord struct {
 	how         atomic.Uint32 // a releaseMode
 	isVoid      bool          // the program never saw the grant, so its min hold must not apply
+	frees       bool          // it ends the ticket of a resumed grant
 	isOverdue   bool          // a caller has stopped waiting for the response
 	isEnclosing bool          // an acquire has been nested in the grant
 	validUntil  time.Duration // the grant's deadline, if it was valid when its function returned
@@ -71,7 +72,7 @@ func (g *Grant) releaseFor(ctx context.Context, why releaseReason) error {
 	var started <-chan struct{}
 	mustSend := false
 	switch d := s.detachOf(g); {
-	case g.state == stateInterrupted && workLoss == nil && g.run == nil:
+	case g.state == stateInterrupted && workLoss == nil && g.run == nil && g.ticket == nil:
 		s.releaseIfRetained(g)
 		s.beginRelease(g, releaseLate)
 		g.stopEnclosing()
@@ -83,11 +84,16 @@ func (g *Grant) releaseFor(ctx context.Context, why releaseReason) error {
 		mustSend, started = true, s.releaseLive(g, &c, now)
 	}
 	hasRelease := g.state.hasRelease()
+	g.release.frees = g.release.frees || c.Frees
+	staysDetached := g.ticket != nil && why == byProgram && !g.release.frees && !errors.Is(cause, errDetached)
 	s.unlock()
 	if started != nil {
 		<-started
 	}
 	switch {
+	//fault:release-hides-that-lock-stays false
+	case staysDetached && !errors.Is(cause, backend.ErrLost):
+		return errStaysDetached
 	case !hasRelease && !errors.Is(cause, backend.ErrLost) && g.run == nil: // a close has released it
 		return nil
 	case !hasRelease:
@@ -174,9 +180,12 @@ func (g *Grant) sendRelease(ctx context.Context, c *api.Command, sent time.Durat
 // released records the result of the release: the response r, or the end of the session.
 func (g *Grant) released(r *api.Result, over error) {
 	s := g.session
+	err := releaseError(r, over)
+	if err != nil && g.ticket != nil {
+		g.finishIfSucceeded() // first, because Close waits for the release, and then for the finish
+	}
 	s.mu.Lock()
 	defer s.unlock()
-	err := releaseError(r, over)
 	switch {
 	case !errors.Is(err, backend.ErrLost):
 	case g.endedAfterWork(r, over):

@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job/jobclient"
+	"github.com/lockd-io/lockd/lockapi/plumbing/ticket"
 )
 
 // A Request holds the arguments of an acquire. The engine does not modify it.
@@ -40,7 +41,7 @@ type Request struct {
 	// OnReport, if set, is called after Config.OnReport.
 	OnReport Hook
 
-	resumes bool // HoldKey is a ticket's: see Client.Resume
+	resumes *ticket.Ticket // see Client.Resume
 }
 
 // An Observer is notified each time that an acquire joins a queue: once per session.

@@ -77,7 +77,9 @@ func (a failedAttempt) mightHaveEffect() bool {
 
 // needsRightToName reports whether the policy can deny an op for its names, and not only for its
 // session.
-func needsRightToName(op api.Op) bool { return op == api.OpAcquire || op == api.OpDetach }
+func needsRightToName(op api.Op) bool {
+	return op == api.OpAcquire || op == api.OpDetach || op == api.OpFinish
+}
 
 // endsSessionError reports whether err means that the backend will accept no further command from
 // the session.

@@ -37,7 +37,7 @@ type Request struct {
 	Within        []ID     `json:"within,omitempty"`
 	Candidate     string   `json:"candidate,omitempty"` // makes an acquire a campaign
 	Work          bool     `json:"work,omitempty"`      // makes an acquire run a function until its release
-	Ticket        string   `json:"ticket,omitempty"`    // makes an acquire a resume, which has no Locks
+	Ticket        string   `json:"ticket,omitempty"`    // of a discard; it makes an acquire a resume, which has no Locks
 	Grant         ID       `json:"grant,omitempty"`
 	Name          string   `json:"name,omitempty"`
 	Value         string   `json:"value,omitempty"`

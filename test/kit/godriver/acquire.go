@@ -38,13 +38,10 @@ func (d *driver) acquire(r request) response {
 
 func (d *driver) take(ctx context.Context, r request) (*lockapi.Grant, error) {
 	if r.Ticket != "" {
-		return d.client.Resume(ctx, r.Ticket)
+		return d.client.ResumeFor(ctx, r.Ticket, millis(r.MaxHoldMillis))
 	}
-	if r.WaitMillis > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, millis(r.WaitMillis))
-		defer cancel()
-	}
+	ctx, cancel := withWait(ctx, r)
+	defer cancel()
 	if j := r.Job; j != nil {
 		spec := job.Spec{
 			Schedule: j.Schedule, TZ: j.TZ, Window: millis(j.WindowMillis), Attempts: int(j.Attempts),
@@ -60,6 +57,14 @@ func (d *driver) take(ctx context.Context, r request) (*lockapi.Grant, error) {
 		return locks.TryAcquire(ctx)
 	}
 	return locks.Acquire(ctx)
+}
+
+// withWait limits a context to the request's wait, if it has one.
+func withWait(ctx context.Context, r request) (context.Context, context.CancelFunc) {
+	if r.WaitMillis <= 0 {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, millis(r.WaitMillis))
 }
 
 // lead calls f for one term. After a loss, Run would campaign again.
@@ -92,7 +97,9 @@ func specsOf(locks []clientdriver.Lock) (specs []lockapi.LockSpec) {
 
 func tokensOf(g *lockapi.Grant, r request) (tokens []clientdriver.Token) {
 	if r.Ticket != "" {
-		return []clientdriver.Token{clientdriver.Token(g.Token)}
+		for _, l := range g.Held() {
+			tokens = append(tokens, clientdriver.Token(l.Token))
+		}
 	}
 	for _, l := range r.Locks {
 		tokens = append(tokens, clientdriver.Token(g.TokenOf(l.Name)))

@@ -53,7 +53,7 @@ func (d *driver) serveHold(h *hold, r request) response {
 		return response{OK: h.grant.Release(ctx) == nil}
 	case r.Op == "extend":
 		return whileHeld(h.grant.Extend(ctx, millis(r.MaxHoldMillis)))
-	case r.Op == "detach":
+	case r.Op == "detach", r.Op == "hand_off":
 		return h.detach(ctx, r)
 	case r.Op == "store":
 		return whileHeld(h.grant.Store(ctx, r.Value))
@@ -65,16 +65,26 @@ func (d *driver) serveHold(h *hold, r request) response {
 }
 
 func (h *hold) detach(ctx context.Context, r request) response {
-	if r.WaitMillis > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, millis(r.WaitMillis))
-		defer cancel()
-	}
+	ctx, cancel := withWait(ctx, r)
+	defer cancel()
 	h.triedDetach.Store(true)
-	ticket, err := h.grant.Detach(ctx, millis(r.MaxHoldMillis))
+	var ticket string
+	var err, failure error
+	if r.Op == "detach" {
+		ticket, err = h.grant.Detach(ctx, millis(r.MaxHoldMillis))
+	} else {
+		err = h.grant.HandOff(ctx, millis(r.MaxHoldMillis), func(_ context.Context, enqueued string) error {
+			if ticket = enqueued; r.Fail != "" {
+				failure = errors.New(r.Fail)
+			}
+			return failure
+		})
+	}
 	switch {
 	case err == nil:
 		return response{OK: true, Ticket: ticket}
+	case errors.Is(err, failure):
+		return response{Error: "failed", Message: ticket}
 	case errors.Is(err, lockapi.ErrUnknown):
 		return response{Error: "unavailable", Message: err.Error()}
 	case errors.Is(err, lockapi.ErrConflict):
@@ -132,7 +142,7 @@ func (h *hold) start(r request, wrapper func(function) error) response {
 
 func (h *hold) describe(r request, token lockapi.Token) response {
 	success := response{OK: true, Tokens: []clientdriver.Token{clientdriver.Token(token)}}
-	if len(r.Locks) > 1 {
+	if len(r.Locks) > 1 || r.Ticket != "" {
 		success.Tokens = tokensOf(h.grant, r)
 	}
 	if r.Job != nil {

@@ -62,6 +62,10 @@ func (d *driver) serve(r request) response {
 		return response{OK: true}
 	case "acquire":
 		return d.acquire(r)
+	case "discard":
+		limited, cancel := withWait(ctx, r)
+		defer cancel()
+		return respond(response{OK: true}, d.client.Discard(limited, r.Ticket))
 	case "inspect":
 		held, err := d.client.Mutex(r.Name).IsLocked(ctx)
 		return respond(response{OK: held}, err)

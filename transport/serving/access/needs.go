@@ -96,7 +96,7 @@ func table() []row { //nolint:funlen // it is only data
 		// release.
 		{"lockd", Acquire, Somewhere, []string{"open"}},
 		{"lockd", 0, Known, []string{"attach", "renew", "extend", "keep"}},
-		{"lockd", Acquire, Named, []string{"acquire", "detach", "store", "job"}},
+		{"lockd", Acquire, Named, []string{"acquire", "detach", "finish", "store", "job"}},
 		{"lockd", 0, Public, []string{"release", "abandon", "close"}},
 
 		{"gRPC", 0, Public, []string{"/lockd.v1.Lockd/Stream"}},
@@ -116,6 +116,8 @@ func table() []row { //nolint:funlen // it is only data
 		// Asking does to a holder what waiting for its lock does.
 		{"HTTP", Acquire, Named, []string{"POST /v1/locks/{name}/acquire", "POST /v1/locks/{name}/extend",
 			"POST /v1/locks/{name}/store", "POST /v1/locks/{name}/ask", "POST /v1/locks/{name}/hold"}},
+		{"HTTP", Acquire, Named, []string{"POST /v1/locks/{name}/detach", "POST /v1/tickets/resume",
+			"POST /v1/tickets/discard"}},
 		{"HTTP", Acquire, Named, []string{"LOCK /v1/terraform/{name}"}},
 		// a client that lost its right to a name can still release
 		{"HTTP", 0, Known, []string{"POST /v1/locks/{name}/release", "POST /v1/locks/{name}/free",

@@ -18,7 +18,8 @@ const attachesMax = 8
 // rejected like acquires, new clients could make existing sessions expire.
 func rankOf(op api.Op) usage.Rank {
 	switch op {
-	case api.OpRenew, api.OpAttach, api.OpClose, api.OpRelease, api.OpDetach, api.OpExtend, api.OpAbandon:
+	case api.OpRenew, api.OpAttach, api.OpClose, api.OpRelease, api.OpDetach, api.OpFinish, api.OpExtend,
+		api.OpAbandon:
 		return usage.Urgent
 	default:
 		return usage.Ordinary

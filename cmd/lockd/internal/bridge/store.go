@@ -86,7 +86,7 @@ func (s *store) lacks(c *api.Command) string {
 		return "a min hold"
 	case c.Op == api.OpStore && !s.has.Values:
 		return featureValues
-	case (c.Op == api.OpDetach || c.Resume) && s.external != nil:
+	case (c.Op == api.OpDetach || c.Op == api.OpFinish || c.Resume) && s.external != nil:
 		return "handing a lock to another process: use a cluster, or local:// on one host"
 	case c.Op == api.OpKeep && !s.has.Recalls:
 		return "telling a holder that its lock is wanted"

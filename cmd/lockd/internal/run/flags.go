@@ -74,8 +74,9 @@ Exit codes: COMMAND's own, 128+n if signal n killed it, or
   0    the job's slot has succeeded, is running elsewhere, or needs no run
   64   invalid command line or schedule, NAME is in use as another kind of lock,
        another command uses the job's name, or a clock is wrong
-  66   --resume: the hold has ended, which does not prove that the work was done
+  66   --resume: the ticket has ended, which does not prove the work was done
   69   the service is unavailable, so the holder is unknown
+  73   --resume: COMMAND has succeeded, but its lock might stay held
   74   the lock was lost before COMMAND exited
   75   another client holds the lock, or the job's slot has not succeeded and
        can no longer start (or --busy-exit)

@@ -191,6 +191,8 @@ func (f *runFlags) finish(grant *lockapi.Grant, end job.End, result child.Result
 	switch {
 	case f.schedule.isSet() && (!result.Lost || end.Result == job.OK): // without the report, the job would run again
 		timeout += f.ConnectTimeout()
+	case f.resume.isSet && end.Result == job.OK: // only this process can free the lock, even after its session
+		timeout += f.ConnectTimeout()
 	case isEnding(grant.Err()):
 		timeout = min(timeout, endingWait)
 	case result.Lost:

@@ -23,6 +23,7 @@ type lockRequest struct {
 	shared            bool
 	permits, limit    uint32
 	who, why, holdKey string
+	resumes           []api.LockSpec // what the ticket of --resume says about names
 }
 
 // check rejects contradictory flags. permits and limit report which of the two were set: --permits
@@ -116,17 +117,20 @@ type heldName struct {
 
 // held returns the entries of LOCKD_GRANTS, in command-line order.
 func (r *lockRequest) held(tokenOf func(name string) lockapi.Token) []heldName {
-	mode := "exclusive"
-	switch {
-	case r.permits > 0:
-		mode = "permits"
-	case r.shared:
-		mode = "shared"
-	}
 	var all []heldName
-	for _, name := range r.names {
-		if token := tokenOf(name); token != 0 { // with --need, only some are held
-			all = append(all, heldName{name, token, mode, r.permits})
+	for i, name := range r.names {
+		h, isShared := heldName{name, tokenOf(name), "exclusive", r.permits}, r.shared
+		if r.resumes != nil {
+			h.Permits, isShared = uint32(r.resumes[i].Permits), r.resumes[i].Mode == api.Shared
+		}
+		switch {
+		case h.Permits > 0:
+			h.Mode = "permits"
+		case isShared:
+			h.Mode = "shared"
+		}
+		if h.Token != 0 { // with --need, only some are held
+			all = append(all, h)
 		}
 	}
 	return all

@@ -18,10 +18,11 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
+	"github.com/lockd-io/lockd/lockapi/plumbing/ticket"
 )
 
-// ticketSizeMax is how much of its source a ticket can take up. The longest name needs much less.
-const ticketSizeMax = 16 << 10
+// ticketSizeMax is how much of its source a ticket can take up. 64 of the longest names need less.
+const ticketSizeMax = 64 << 10
 
 // notWithResume lists the flags that --resume excludes, and why.
 var notWithResume = []struct{ flags, why string }{
@@ -67,7 +68,7 @@ func (f *runFlags) parseResume(words []string, dash int) error {
 	return nil
 }
 
-// readTicket checks the other flags, and then puts the ticket's name into the request.
+// readTicket checks the other flags, and then puts the ticket's names into the request.
 func (f *runFlags) readTicket(given func(flag string) bool, stdin io.Reader) error {
 	if !f.resume.isSet {
 		return nil
@@ -80,15 +81,18 @@ func (f *runFlags) readTicket(given func(flag string) bool, stdin io.Reader) err
 			}
 		}
 	}
-	ticket, err := f.resume.read(stdin)
+	text, err := f.resume.read(stdin)
 	if err != nil {
 		return cli.Usagef("--resume: %w", err)
 	}
-	_, name, err := session.ParseTicket(ticket)
+	t, err := ticket.Parse(text)
 	if err != nil {
 		return cli.Usagef("--resume: %w", err)
 	}
-	f.resume.ticket, f.request.names = ticket, []string{name}
+	f.resume.ticket, f.request.resumes = text, t.Specs
+	for _, spec := range t.Specs {
+		f.request.names = append(f.request.names, spec.Name)
+	}
 	return nil
 }
 
@@ -97,7 +101,7 @@ func (r *resumeFlag) read(stdin io.Reader) (string, error) {
 		return readLine(stdin)
 	}
 	file, err := os.Open(r.source)
-	if err != nil && strings.Contains(r.source, session.TicketPrefix) {
+	if err != nil && ticket.OccursIn(r.source) {
 		return "", errors.New("other users can see a ticket in a command line: " +
 			"pass it on standard input with --resume -, or name a file that has it")
 	}

@@ -129,16 +129,22 @@ func (f *runFlags) execute(b backend.Backend, grant *lockapi.Grant, signals chan
 		err = cli.Error(result.Code, nil)
 	}
 	failed := f.finish(grant, end, result, signals)
+	//fault:run-hides-that-lock-stays false
+	if f.resume.isSet && end.Result == job.OK && errors.Is(failed, lockapi.ErrUnknown) {
+		return cli.Error(cli.ExitNotFreed, fmt.Errorf("%s: %s has succeeded, but its lock might stay held for the ticket: "+
+			"do not repeat the work, but free it with lockd run --resume TICKET_FILE -- true (%w)",
+			f.request, f.args[0], failed))
+	}
 	if errors.Is(failed, lockapi.ErrLost) && !result.Lost {
 		return cli.Error(cli.ExitLost, fmt.Errorf("%s: lock lost (the store no longer had it); %s had already ended",
 			f.request, f.args[0]))
 	}
 	if failed != nil && !result.Lost {
-		limit := "its TTL"
+		fate := "will expire"
 		if f.resume.isSet {
-			limit = "its max hold"
+			fate = "can be resumed again"
 		}
-		fmt.Fprintf(stderr, "lockd: %s: cannot release: the lock will expire after %s: %v\n", f.request, limit, failed)
+		fmt.Fprintf(stderr, "lockd: %s: cannot release: the lock %s after its TTL: %v\n", f.request, fate, failed)
 	}
 	if failed != nil && f.schedule.isSet() && end.Result == job.OK {
 		fmt.Fprintf(stderr, "lockd: %s: the success might not be recorded, so the job might run again\n", f.request)
