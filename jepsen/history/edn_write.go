@@ -107,6 +107,15 @@ func (o *Op) value(kind string) string {
 	if o.Frees {
 		fields = append(fields, ":frees true")
 	}
+	if o.Parks {
+		fields = append(fields, ":parks true")
+	}
+	if o.Follows != 0 {
+		fields = append(fields, fmt.Sprintf(":follows %d", o.Follows))
+	}
+	if o.Withdrawn {
+		fields = append(fields, ":withdrawn true")
+	}
 	if kind == "ok" && len(o.Tokens) > 0 {
 		fields = append(fields, fmt.Sprintf(":tokens %v", o.Tokens))
 	}

@@ -16,7 +16,7 @@ import (
 // Kind is the type of an operation.
 type Kind string
 
-// Operation kinds. Loss, Ended and Lapse are not client calls: they take effect at some point
+// Operation kinds. Loss, Ended, Lapse and Kill are not client calls: they take effect at some point
 // between Call and Return, or possibly never if their status is Unknown.
 const (
 	Open    Kind = "open"    // open a session
@@ -31,6 +31,8 @@ const (
 	Ended   Kind = "ended"   // the session ended without a close
 	Detach  Kind = "detach"  // end Grant, and leave its lock to the detached hold Stage
 	Lapse   Kind = "lapse"   // the detached hold Stage was withdrawn or revoked, if it existed
+	Finish  Kind = "finish"  // end the ticket of Stage, whose locks are Wants, if it is still valid
+	Kill    Kind = "kill"    // the session's process died, and might not have freed its ticket yet
 )
 
 // Status is what the client knows about an operation's effect.
@@ -102,6 +104,7 @@ type Holder struct {
 	Mode    Mode   `json:"mode"`
 	Permits uint32 `json:"permits,omitempty"`
 	Token   uint64 `json:"token,omitempty"` // 0 if not reported
+	Stage   uint64 `json:"stage,omitempty"` // of a parked grant: its Ticket.Key; 0 if not reported
 }
 
 // A Position locates an event in the order that the service claims to have executed.
@@ -138,7 +141,16 @@ type Op struct {
 	// acquire with a Stage resumes that hold.
 	Stage   uint64 `json:"stage,omitempty"`
 	MaxHold int64  `json:"max_hold,omitempty"` // detach: the hold may expire after these nanoseconds
-	Frees   bool   `json:"frees,omitempty"`    // release: it also ends the detached hold of its lock
+	Frees   bool   `json:"frees,omitempty"`    // release, loss: it also ends the resumed hold
+	// Parks means that a detach has the rules of lockd's feature level 3. Any grant then changes
+	// hands: its holder is either the detached hold or the resumer, whose duplicates are busy even
+	// after MaxHold. Otherwise only one exclusive lock can be detached, and a resumer joins the hold.
+	Parks bool `json:"parks,omitempty"`
+	// Follows makes a detach a handoff. It is the stage that Grant has resumed, whose ticket stays
+	// valid until the new one is resumed.
+	Follows uint64 `json:"follows,omitempty"`
+	// Withdrawn means that a lapse has no effect if a ticket before that of Stage is still valid.
+	Withdrawn bool `json:"withdrawn,omitempty"`
 
 	Call   int64  `json:"call"`             // nanoseconds
 	Return int64  `json:"return,omitempty"` // 0 if it never returned
@@ -180,7 +192,9 @@ func (o *Op) UsesGrant() bool {
 }
 
 // IsCall reports whether a client made the operation, as opposed to something that happened.
-func (o *Op) IsCall() bool { return o.Kind != Loss && o.Kind != Ended && o.Kind != Lapse }
+func (o *Op) IsCall() bool {
+	return o.Kind != Loss && o.Kind != Ended && o.Kind != Lapse && o.Kind != Kill
+}
 
 // Resumes reports whether the operation is an acquire that presents a detached hold's ticket.
 func (o *Op) Resumes() bool { return o.Kind == Acquire && o.Stage != 0 }

@@ -26,8 +26,11 @@ func (o *Op) String() string {
 		}
 	case Detach:
 		asked = fmt.Sprintf("detach of #%d as stage %d, for %.3fs", o.Grant, o.Stage, float64(o.MaxHold)/1e9)
-	case Lapse:
-		asked = fmt.Sprintf("lapse of stage %d", o.Stage)
+		if o.Follows != 0 {
+			asked += fmt.Sprintf(", after stage %d", o.Follows)
+		}
+	case Lapse, Finish:
+		asked = fmt.Sprintf("%s of stage %d", o.Kind, o.Stage)
 	case Store:
 		asked = fmt.Sprintf("store %q of %s, #%d", o.Value, o.Wants[0].Name, o.Grant)
 	case Inspect:

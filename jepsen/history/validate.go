@@ -160,13 +160,14 @@ func (o *Op) validateFields() error {
 	granted := o.Kind == Acquire && o.Status == OK
 	detached := o.Kind == Detach && o.Status == OK
 	hasGrant := o.Kind == Acquire || o.UsesGrant()
+	hasStage := o.Kind == Acquire || o.Kind == Detach || o.Kind == Lapse || o.Kind == Finish
 	for _, field := range []struct {
 		name      string
 		set, read bool
 		advice    string
 	}{
 		{"name", o.Name != "", o.Kind == Inspect, `an acquire names its locks in "wants", and a release its "grant"`},
-		{"wants", len(o.Wants) > 0, hasGrant, "set it on the acquire"},
+		{"wants", len(o.Wants) > 0, hasGrant || o.Kind == Finish, "set it on the acquire"},
 		{"owner", o.Owner != "", hasGrant, "set it on the acquire"},
 		{"grant", o.Grant != 0, hasGrant, "use a release, an extend or a loss for a single grant"},
 		{"wait", o.Wait != 0, o.Kind == Acquire, "set it on the acquire"},
@@ -178,9 +179,12 @@ func (o *Op) validateFields() error {
 		{"count", o.Count != 0, granted, "set it on a successful acquire"},
 		{"holders", len(o.Holders) > 0, o.Kind == Inspect && o.Status == OK, "set it on a successful inspect"},
 		{"value", o.Value != "", o.Kind == Inspect || o.Kind == Store, "set it on a store or an inspect"},
-		{"stage", o.Stage != 0, o.Kind == Acquire || o.Kind == Detach || o.Kind == Lapse, "set it on the acquire"},
+		{"stage", o.Stage != 0, hasStage, "set it on the acquire"},
 		{"max_hold", o.MaxHold != 0, o.Kind == Detach, "set it on a detach, or record a loss"},
-		{"frees", o.Frees, o.Kind == Release, "set it on the release"},
+		{"frees", o.Frees, o.Kind == Release || o.Kind == Loss, "set it on the release"},
+		{"parks", o.Parks, o.Kind == Detach, "set it on the detach"},
+		{"follows", o.Follows != 0, o.Kind == Detach, "set it on the detach"},
+		{"withdrawn", o.Withdrawn, o.Kind == Lapse, "set it on a lapse"},
 		{"code", o.Code != "", o.Status != OK, "use the status fail"},
 	} {
 		if field.set && !field.read {
@@ -192,8 +196,8 @@ func (o *Op) validateFields() error {
 
 func (o *Op) validate() error {
 	switch o.Kind {
-	case Open, Renew, Close, Release, Extend, Detach:
-	case Loss, Ended, Lapse:
+	case Open, Renew, Close, Release, Extend, Detach, Finish:
+	case Loss, Ended, Lapse, Kill:
 		if o.Status == Fail {
 			return fmt.Errorf("%q cannot fail: use the status ok or unknown", o.Kind)
 		}
@@ -214,7 +218,7 @@ func (o *Op) validate() error {
 		}
 	default:
 		return fmt.Errorf("unknown kind %q: want open, renew, close, acquire, release, extend, store, inspect, "+
-			"detach, lapse, loss or ended", o.Kind)
+			"detach, finish, lapse, loss, ended or kill", o.Kind)
 	}
 	if meant := strings.ReplaceAll(strings.ToLower(o.Code), "-", "_"); meant != o.Code &&
 		slices.Contains(checkedCodes, meant) {

@@ -116,16 +116,16 @@ func (s *session) acquire(ctx context.Context) (alive bool) {
 		return s.abandon(ctx, recorded, cmd.Seq)
 	}
 	if err == nil && r.Status == api.StatusOK {
-		s.keep(recorded, r)
+		s.keep(recorded, r, wants, ticket{})
 	}
 	return c.record(recorded, r, err) && r.Status != api.StatusSessionGone
 }
 
 // keep adds a grant to its acquire's record, and to those that the session holds.
-func (s *session) keep(acquire *history.Op, r api.Result) {
+func (s *session) keep(acquire *history.Op, r api.Result, specs []api.LockSpec, resumed ticket) {
 	SetGrant(acquire, r)
 	acquire.TokenOrder = tokenOrders[s.client.backend().Capabilities().Tokens]
-	s.held = append(s.held, held{r.Grant, acquire.Wants, acquire.Tokens, acquire.Resumes()})
+	s.held = append(s.held, held{r.Grant, specs, acquire.Wants, acquire.Tokens, resumed})
 	s.client.load.lastGrant.Store(uint64(r.Grant))
 }
 
@@ -154,7 +154,7 @@ func (s *session) release(ctx context.Context) (alive bool) {
 	if c.rng.IntN(6) > 0 { // otherwise release the grant again later
 		s.held = slices.Delete(s.held, at, at+1)
 	}
-	frees := h.resumed && c.rng.IntN(2) == 0
+	frees := h.resumed.stage != 0 && c.rng.IntN(2) == 0
 	op := c.call(history.Op{
 		Kind: history.Release, Session: s.recorded, Grant: uint64(h.grant), Wants: h.wants, Frees: frees,
 	})

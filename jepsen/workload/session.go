@@ -38,9 +38,10 @@ type session struct {
 
 type held struct {
 	grant   api.GrantID
+	specs   []api.LockSpec
 	wants   []history.LockSpec
 	tokens  []uint64 // parallel to wants
-	resumed bool
+	resumed ticket   // zero unless the grant is from a resume
 }
 
 // sendWithRetry retries a command until it gets a response. Each attempt can use a different
@@ -110,7 +111,7 @@ func (c *client) send(ctx context.Context, cmd api.Command) (api.Result, error) 
 // and acquires that are still waiting get a fresh response each time.
 func isFinal(op api.Op, r api.Result) bool {
 	switch op {
-	case api.OpAcquire, api.OpRelease, api.OpStore, api.OpDetach:
+	case api.OpAcquire, api.OpRelease, api.OpStore, api.OpDetach, api.OpFinish:
 		return r.Status != api.StatusQueued && r.Status != api.StatusSessionGone && r.Status != api.StatusBadSecret
 	default:
 		return false

@@ -10,16 +10,36 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// ticketsKept is how many of the latest tickets clients present. Most of their holds have ended.
+// ticketsKept is how many of the latest tickets clients present. Most of them have ended.
 const ticketsKept = 4
 
-// A ticket resumes the detached hold of a stage. Only the stage is recorded.
+// A ticket resumes the parked grant of a stage. Only the stage is recorded.
 type ticket struct {
-	name, key string
-	stage     uint64
+	specs  []api.LockSpec
+	key    string    // as a command has it, which is also how listings show it
+	number api.Stage // among the tickets with its key
+	stage  uint64
+}
+
+// names returns the ticket's locks as a detach and a finish have them.
+func (t *ticket) names() (names []api.LockSpec) {
+	for _, spec := range t.specs {
+		names = append(names, api.LockSpec{Name: spec.Name})
+	}
+	return names
+}
+
+// newTicket returns a ticket with a new key, and without a stage.
+func newTicket(specs []api.LockSpec) ticket {
+	var key [16]byte
+	_, _ = rand.Read(key[:])
+	t := ticket{specs: specs, key: hex.EncodeToString(key[:])}
+	if len(specs) > 1 || specs[0].Mode != api.Exclusive {
+		t.number = 1
+	}
+	return t
 }
 
 // tickets are those that the clients of a Load share.
@@ -27,16 +47,21 @@ type tickets struct {
 	mu     sync.Mutex // guards the fields below
 	latest [ticketsKept]ticket
 	stages uint64
+	keys   map[string]uint64 // the first stage of each key
 }
 
-// issue returns a new ticket. Others can present it at once, and so race with its detach.
-func (all *tickets) issue(name string) ticket {
-	var key [16]byte
-	_, _ = rand.Read(key[:])
+// issue gives a ticket a new stage. Others can present it at once, and so race with its detach.
+func (all *tickets) issue(t ticket) ticket {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	all.stages++
-	t := ticket{name, hex.EncodeToString(key[:]), all.stages}
+	if all.keys == nil {
+		all.keys = make(map[string]uint64)
+	}
+	if t.stage == 0 {
+		all.keys[t.key] = all.stages
+	}
+	t.stage = all.stages
 	all.latest[t.stage%ticketsKept] = t
 	return t
 }
@@ -47,34 +72,53 @@ func (all *tickets) at(i int) ticket {
 	return all.latest[i]
 }
 
-// useTicket detaches one of the session's grants, or presents a recent ticket.
-func (s *session) useTicket(ctx context.Context) (alive bool) {
-	if len(s.held) > 0 && s.client.rng.IntN(2) == 0 {
-		return s.detachGrant(ctx)
-	}
-	if t := s.client.load.tickets.at(s.client.rng.IntN(ticketsKept)); t.stage != 0 {
-		return s.resume(ctx, t)
-	}
-	return true
+// firstStage returns the first stage of the key that a parked grant's owner shows, or 0.
+func (all *tickets) firstStage(owner string) uint64 {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return all.keys[api.ParseDetached(owner).KeyHash]
 }
 
-// detachGrant detaches any grant. The service must refuse all but those of one exclusive lock.
+// useTicket detaches one of the session's grants, or presents a recent ticket.
+func (s *session) useTicket(ctx context.Context) (alive bool) {
+	rng := s.client.rng
+	if len(s.held) > 0 && rng.IntN(2) == 0 {
+		return s.detachGrant(ctx)
+	}
+	switch t := s.client.load.tickets.at(rng.IntN(ticketsKept)); {
+	case t.stage == 0:
+		return true
+	case rng.IntN(8) == 0:
+		return s.finish(ctx, t)
+	default:
+		return s.resume(ctx, t)
+	}
+}
+
+// detachGrant detaches any grant, or hands off a resumed one. The service must refuse a re-entry.
 func (s *session) detachGrant(ctx context.Context) (alive bool) {
 	c := s.client
 	at := c.rng.IntN(len(s.held))
 	h := s.held[at]
-	t := c.load.tickets.issue(h.wants[0].Name)
+	t := newTicket(h.specs)
+	if h.resumed.stage != 0 && c.rng.IntN(3) > 0 {
+		t = h.resumed
+		t.number++
+	}
+	follows := t.stage
+	t = c.load.tickets.issue(t)
 	maxHold := time.Millisecond + time.Duration(c.rng.Int64N(int64(c.load.TTL/2))).Truncate(time.Millisecond)
 	op := c.call(history.Op{
 		Kind: history.Detach, Session: s.recorded, Grant: uint64(h.grant), Wants: h.wants, Stage: t.stage,
-		MaxHold: int64(maxHold),
+		MaxHold: int64(maxHold), Parks: true, Follows: follows,
 	})
 	r, err := c.sendWithRetry(ctx, s, s.numbered(api.Command{
-		Op: api.OpDetach, Grant: h.grant, Specs: []api.LockSpec{{Name: t.name}}, HoldKey: t.key,
-		MaxHold: api.Duration(maxHold),
+		Op: api.OpDetach, Grant: h.grant, Specs: t.names(), HoldKey: t.key, Stage: t.number, MaxHold: api.Duration(maxHold),
 	}))
 	if err == nil && r.Status == api.StatusOK {
-		op.Tokens = []uint64{uint64(r.Token)}
+		if len(h.specs) == 1 { // the response does not say in which order a set's tokens are
+			op.Tokens = []uint64{uint64(r.Token)}
+		}
 		if c.rng.IntN(6) > 0 { // otherwise use the ended grant again later
 			s.held = slices.Delete(s.held, at, at+1)
 		}
@@ -84,24 +128,34 @@ func (s *session) detachGrant(ctx context.Context) (alive bool) {
 
 func (s *session) resume(ctx context.Context, t ticket) (alive bool) {
 	c := s.client
-	wants := []api.LockSpec{backend.Exclusive(t.name)}
-	cmd := s.numbered(api.Command{Op: api.OpAcquire, Specs: wants, Owner: s.randomOwner(), Resume: true, HoldKey: t.key})
+	cmd := s.numbered(api.Command{
+		Op: api.OpAcquire, Specs: t.specs, Owner: s.randomOwner(), Resume: true, HoldKey: t.key, Stage: t.number,
+	})
 	op := c.call(history.Op{
-		Kind: history.Acquire, Session: s.recorded, Owner: cmd.Owner, Wants: LockSpecs(wants), Stage: t.stage,
+		Kind: history.Acquire, Session: s.recorded, Owner: cmd.Owner, Wants: LockSpecs(t.specs), Stage: t.stage,
 	})
 	r, err := c.sendWithRetry(ctx, s, cmd)
 	if err == nil && r.Status == api.StatusOK {
-		s.keep(op, r)
+		s.keep(op, r, t.specs, t)
 	}
 	return c.record(op, r, err) && r.Status != api.StatusSessionGone
 }
 
-// holders converts what an inspection saw. A history's detached holds have no owner.
+func (s *session) finish(ctx context.Context, t ticket) (alive bool) {
+	c := s.client
+	op := c.call(history.Op{Kind: history.Finish, Session: s.recorded, Wants: LockSpecs(t.specs), Stage: t.stage})
+	r, err := c.sendWithRetry(ctx, s, s.numbered(api.Command{
+		Op: api.OpFinish, Specs: t.names(), HoldKey: t.key, Stage: t.number,
+	}))
+	return c.record(op, r, err) && r.Status != api.StatusSessionGone
+}
+
+// holders converts what an inspection saw. A history's parked grants have a stage, and no owner.
 func (l *Load) holders(views []api.HolderView) []history.Holder {
 	all := Holders(views)
 	for i := range all {
 		if l.Detach && views[i].Session == api.ReservedSession {
-			all[i].Owner = ""
+			all[i].Owner, all[i].Stage = "", l.tickets.firstStage(views[i].Owner)
 		}
 	}
 	return all

@@ -107,6 +107,7 @@ func deed(o *history.Op) string {
 		history.Release: "released it",
 		history.Extend:  "extended it",
 		history.Detach:  "detached it",
+		history.Finish:  fmt.Sprintf("finished stage %d", o.Stage),
 		history.Store:   "stored a value in it",
 		history.Inspect: "read its holders",
 		history.Loss:    "lost it",

@@ -38,7 +38,7 @@ func contradictions(rules model.Rules, part history.History, limit time.Duration
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(locks)) {
-		l := lockHistory{name, locks[name], stagesOf(part, locks[name])}
+		l := lockHistory{name, locks[name], stagesOf(part, locks[name]), rules.Tickets}
 		if a := l.contradiction(ops, deadline); a != nil {
 			found = append(found, a.finding(name))
 		}
@@ -52,6 +52,7 @@ type lockHistory struct {
 	name    string
 	tenures []*tenure // in the order of their responses
 	stages  []*stage
+	tickets history.Tickets
 }
 
 // contradiction returns the first instance of the most serious kind of violation.

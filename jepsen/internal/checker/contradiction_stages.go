@@ -12,24 +12,29 @@ type stage struct {
 	*history.Op
 	mayEnd *history.Op // the first call that might have ended the hold; at the latest, its expiry
 	ended  *history.Op // the first response by which it had certainly ended, or nil
+	// alone means that the hold is exclusive. Otherwise the bounds can be those of another hold.
+	alone bool
 }
 
 // stagesOf returns the detached holds that the tenures of one lock might have left.
 func stagesOf(part history.History, tenures []*tenure) (all []*stage) {
-	grants := make(map[grantKey]bool)
+	modes := make(map[grantKey]history.Mode)
 	for _, t := range tenures {
-		grants[grantOf(t.Op)] = true
+		modes[grantOf(t.Op)] = t.want.Mode
 	}
 	var changes []*history.Op
 	for i := range part {
 		o := &part[i]
-		if o.Kind == history.Lapse || changesDetached(o) && o.Status != history.Fail && grants[grantOf(o)] {
+		mayConcern := o.Kind == history.Finish || modes[grantOf(o)] != ""
+		if o.Kind == history.Lapse || changesDetached(o) && o.Status != history.Fail && mayConcern {
 			changes = append(changes, o)
 		}
 	}
 	for _, o := range changes {
 		if o.Kind == history.Detach {
-			all = append(all, newStage(o, changes))
+			s := newStage(o, changes)
+			s.alone = modes[grantOf(o)] == history.Exclusive
+			all = append(all, s)
 		}
 	}
 	return all
@@ -44,7 +49,7 @@ func newStage(detach *history.Op, changes []*history.Op) *stage {
 		if s.mayEnd == nil || o.Call < s.mayEnd.Call {
 			s.mayEnd = o
 		}
-		if o.Kind != history.Lapse && o.Status == history.OK && detach.End() < o.Call {
+		if o.UsesGrant() && o.Follows == 0 && o.Status == history.OK && detach.End() < o.Call {
 			s.ended = firstReturned(s.ended, o)
 		}
 	}
@@ -57,13 +62,13 @@ func (l *lockHistory) droppedStage(o *history.Op) *account {
 		return nil
 	}
 	for _, s := range l.stages {
-		if s.End() >= o.Call || o.Return >= s.mayEnd.Call {
+		if !s.alone || s.End() >= o.Call || o.Return >= s.mayEnd.Call {
 			continue
 		}
 		headline := "forgot a detached hold"
 		switch {
 		case o.Stage == s.Stage && o.Code == history.NotHeld:
-		case o.Stage != s.Stage && o.Status == history.OK && !l.mayReenter(o):
+		case l.tickets.Of(o.Stage).Key != l.tickets.Of(s.Stage).Key && o.Status == history.OK && !l.mayReenter(o):
 			headline = "was granted past a detached hold"
 		default:
 			continue
@@ -86,7 +91,7 @@ func (l *lockHistory) resumedAfterEnd(o *history.Op) *account {
 		return nil
 	}
 	for _, s := range l.stages {
-		if s.Stage != o.Stage || s.ended == nil || s.ended.Return >= o.Call {
+		if !s.alone || s.Stage != o.Stage || s.ended == nil || s.ended.Return >= o.Call {
 			continue
 		}
 		a := newAccount("was resumed with the ticket of a hold that had ended")

@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -8,7 +9,20 @@ import (
 )
 
 // changesDetached reports whether o, if it takes effect, replaces or ends its lock's detached hold.
-func changesDetached(o *history.Op) bool { return o.Kind == history.Detach || o.Frees }
+func changesDetached(o *history.Op) bool {
+	return o.Kind == history.Detach || o.Kind == history.Finish || o.Frees
+}
+
+// parkedStages returns the stages whose grants change hands.
+func parkedStages(h history.History) map[uint64]bool {
+	stages := make(map[uint64]bool)
+	for i := range h {
+		if h[i].Parks {
+			stages[h[i].Stage] = true
+		}
+	}
+	return stages
+}
 
 // addLapses adds the expiry of each detached hold. It can take effect at any time after the max
 // hold, less the tolerated drift, so a hold that ends earlier makes the history non-linearizable.
@@ -41,9 +55,9 @@ func stageLocks(h history.History, grants map[grantKey]string) map[uint64]string
 	return stages
 }
 
-// withoutUncertainStages leaves to the search each part in which a detach, a resume or a release
-// that frees has no position. The witness does not backtrack: once it has ended that session or
-// that hold, to explain something else, it can never apply the operation.
+// withoutUncertainStages leaves to the search each part in which a detach, a resume, a finish or a
+// release that frees has no position. The witness does not backtrack: once it has ended that session
+// or that hold, to explain something else, it can never apply the operation.
 func withoutUncertainStages(h history.History) history.History {
 	seen := make(map[uint64]int64) // by session: the last response that shows a grant of it
 	for i := range h {
@@ -55,9 +69,10 @@ func withoutUncertainStages(h history.History) history.History {
 			seen[holder.Session] = max(seen[holder.Session], o.Return)
 		}
 	}
+	parks := parkedStages(h)
 	uncertain := func(o history.Op) bool {
 		unplaced := o.Indeterminate() || o.Code == history.Abandoned || o.Status == history.OK && o.At == nil
-		return unplaced && (changesDetached(&o) || o.Resumes() && seen[o.Session] >= o.Call)
+		return unplaced && (changesDetached(&o) || o.Resumes() && (parks[o.Stage] || seen[o.Session] >= o.Call))
 	}
 	if !slices.ContainsFunc(h, uncertain) {
 		return h
@@ -75,19 +90,28 @@ func withoutUncertainStages(h history.History) history.History {
 	return slices.DeleteFunc(slices.Clone(h), func(o history.Op) bool { return omitted[o.ID] })
 }
 
-// lapsesBefore returns the lapses of the locks' detached holds that might have preceded o.
+// lapsesBefore returns the lapses of the locks' detached holds that might have preceded o, the
+// earliest first.
 func (w *witness) lapsesBefore(o *history.Op, names []string) (all []*history.Op) {
+	var stages []uint64
 	for _, name := range names {
-		stage, token := w.state.Stage(name)
-		if stage == 0 || token != 0 && !mayBeGone(w.lastHeld[token], o) {
-			continue
+		if stage, token := w.state.Stage(name); stage != 0 && (token == 0 || mayBeGone(w.lastHeld[token], o)) {
+			stages = append(stages, stage)
 		}
-		at := slices.IndexFunc(w.unknown, func(u *history.Op) bool {
-			return u.Kind == history.Lapse && u.Stage == stage && u.Call <= o.Return
-		})
-		if at >= 0 && !slices.Contains(all, w.unknown[at]) {
-			all = append(all, w.unknown[at])
+		for _, stage := range w.state.ParkedStages(name) {
+			if mayBeGone(w.lastValid[w.rules.Tickets.Of(stage).Key], o) {
+				stages = append(stages, stage)
+			}
 		}
 	}
+	if len(stages) == 0 {
+		return nil
+	}
+	for _, u := range w.unknown {
+		if u.Kind == history.Lapse && u.Call <= o.Return && slices.Contains(stages, u.Stage) {
+			all = append(all, u)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *history.Op) int { return cmp.Compare(a.Call, b.Call) })
 	return all
 }

@@ -104,7 +104,6 @@ func (w *witness) candidates(o *history.Op) (all []*history.Op) {
 			all = append(all, u)
 		}
 	}
-	all = append(all, w.lapsesBefore(o, names)...)
 	for _, session := range slices.Sorted(maps.Keys(holders)) {
 		s := w.lifetimes[session]
 		if s == nil || s.closed != nil || !mayBeGone(w.lastAlive[session], o) {
@@ -114,7 +113,7 @@ func (w *witness) candidates(o *history.Op) (all []*history.Op) {
 			all = append(all, &history.Op{Kind: history.Ended, Session: session, Status: history.OK})
 		}
 	}
-	return append(all, acquires...)
+	return slices.Concat(all, w.lapsesBefore(o, names), acquires)
 }
 
 // mayBeReleased reports whether the release u might have preceded o, which requires that its grant

@@ -104,7 +104,7 @@ func countOps(part history.History) (n int) {
 }
 
 func rulesOf(part history.History) model.Rules {
-	rules := model.Rules{TriesOnly: true, TokensPerName: tokensPerName(part)}
+	rules := model.Rules{TriesOnly: true, TokensPerName: tokensPerName(part), Tickets: part.Tickets()}
 	for i := range part {
 		if o := &part[i]; o.Kind == history.Acquire && o.Wait != 0 {
 			rules.TriesOnly = false

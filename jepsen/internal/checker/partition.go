@@ -76,7 +76,7 @@ func partition(h history.History) (all []history.History, found []Finding) {
 	}
 	for i := range h {
 		switch o := h[i]; o.Kind {
-		case history.Acquire, history.Inspect:
+		case history.Acquire, history.Inspect, history.Finish:
 			put(names.find(o.Names()[0]), o)
 		case history.Release, history.Extend, history.Store, history.Loss, history.Detach:
 			root, known := grants[grantOf(&o)]
@@ -96,7 +96,7 @@ func partition(h history.History) (all []history.History, found []Finding) {
 			for root := range sessions[o.Session] {
 				put(root, o)
 			}
-		case history.Open, history.Renew:
+		case history.Open, history.Renew, history.Kill:
 			// These concern no lock.
 		}
 	}

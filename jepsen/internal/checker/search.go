@@ -126,8 +126,7 @@ func (s searchState) after(rules model.Rules, m move, isLastEnd bool) (searchSta
 		}
 		return s, true
 	}
-	idle := locks.Grants() == s.locks.Grants() && locks.Detached() == s.locks.Detached()
-	if !ok || m.op.Status == history.Unknown && idle {
+	if !ok || m.op.Status == history.Unknown && !s.locks.ChangesLocks(locks) {
 		return s, false
 	}
 	if isLastEnd {
@@ -148,9 +147,11 @@ func relevant(rules model.Rules, part history.History) history.History {
 
 // withoutUnobserved removes the unanswered and abandoned acquires that no response can depend on.
 // Such an acquire need not have been granted, so it only matters if it can explain a refusal, an
-// inspection, or a success of its own session, or can let that session change a detached hold.
+// inspection, or a success of its own session, or can let that session change a detached hold. A
+// resume of a parked grant always matters: it replaces the tokens, and can end an earlier ticket.
 func withoutUnobserved(part history.History) history.History {
 	var refusals []*history.Op
+	parks := parkedStages(part)
 	observers := make(map[uint64][]*history.Op) // by session
 	for i := range part {
 		o := &part[i]
@@ -168,6 +169,7 @@ func withoutUnobserved(part history.History) history.History {
 	for _, o := range part {
 		overlaps := func(other *history.Op) bool { return other.Call <= o.End() && o.Call <= other.End() }
 		optional := o.Code == history.Abandoned || o.Kind == history.Acquire && o.Status == history.Unknown
+		optional = optional && !parks[o.Stage]
 		if !optional || slices.ContainsFunc(refusals, overlaps) || slices.ContainsFunc(observers[o.Session], overlaps) {
 			kept = append(kept, o)
 		}

@@ -43,6 +43,9 @@ func lifetimes(h history.History) map[uint64]*lifetime {
 		if o.Kind == history.Inspect || o.Kind == history.Lapse || o.Kind == history.Open && o.Status != history.OK {
 			continue // these have no session
 		}
+		if o.Kind == history.Kill {
+			continue // the session can outlive its process
+		}
 		if all[o.Session] == nil {
 			all[o.Session] = &lifetime{client: o.Client, mayClose: math.MaxInt64, killed: math.MaxInt64}
 		}

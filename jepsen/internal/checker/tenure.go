@@ -30,7 +30,7 @@ func newTenure(acquire *history.Op, i int, session []*history.Op) *tenure {
 			t.denied = firstReturned(t.denied, o)
 		}
 		switch {
-		case o == acquire || model.ReadOnly(o) || !endsSession(o) && o.Grant != t.Grant:
+		case o == acquire || model.ReadOnly(o) || o.Kind == history.Finish || !endsSession(o) && o.Grant != t.Grant:
 			continue
 		case o.Kind == history.Acquire:
 			unique = false

@@ -37,6 +37,7 @@ func staleTokens(h history.History) (found []Finding) {
 	}
 	returned := drawsOf(h)
 	fresh := withoutReentrant(returned)
+	returned = append(returned, parkedDraws(h)...)
 	slices.SortStableFunc(returned, func(a, b draw) int { return cmp.Compare(a.End(), b.End()) })
 	highest := make(map[string]draw)
 	for _, d := range fresh {
@@ -71,6 +72,19 @@ func drawsOf(h history.History) (all []draw) {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b draw) int { return cmp.Compare(a.Call, b.Call) })
+	return all
+}
+
+// parkedDraws returns the tokens with which inspections saw parked grants. If a worker's failure has
+// parked one, no other response has its token.
+func parkedDraws(h history.History) (all []draw) {
+	for i := range h {
+		for _, holder := range h[i].Holders {
+			if holder.Stage != 0 {
+				all = append(all, draw{&h[i], history.LockSpec{Name: h[i].Name}, holder.Token})
+			}
+		}
+	}
 	return all
 }
 

@@ -51,9 +51,10 @@ func witnessOf(h history.History) (w *witness, positions int) {
 	h = addLapses(resolveGrants(h))
 	clearInheritedTokens(h)
 	w = &witness{
-		rules:     model.Rules{TokensPerName: tokensPerName(h)},
+		rules:     model.Rules{TokensPerName: tokensPerName(h), Tickets: h.Tickets()},
 		lifetimes: lifetimes(h), lastAlive: make(map[uint64]history.Position), lastHeld: make(map[uint64]history.Position),
 		single: singleNames(h), uncertain: make(map[string][]uncertainty), order: make(map[opKey]int),
+		lastValid: make(map[uint64]history.Position),
 	}
 	h = withoutUncertainStages(h)
 	var ops []*history.Op
@@ -136,13 +137,14 @@ type witness struct {
 	unknown   []*history.Op               // unpositioned operations not yet applied
 	lastAlive map[uint64]history.Position // session -> last position at which it was alive
 	lastHeld  map[uint64]history.Position // token -> last position at which it was held
+	lastValid map[uint64]history.Position // ticket key -> last position at which it had its locks
 	single    map[string]bool             // see singleNames
 	uncertain map[string][]uncertainty
 	order     map[opKey]int // the order in which operations were applied
 	found     []Finding
 }
 
-// noteSeen records where each session and token is last seen, so that neither is ended earlier.
+// noteSeen records where each session, token and ticket is last seen, so that none is ended earlier.
 func (w *witness) noteSeen(ops []*history.Op) { // sorted by position
 	for _, o := range ops {
 		at := position(o)
@@ -150,7 +152,10 @@ func (w *witness) noteSeen(ops []*history.Op) { // sorted by position
 			w.lastAlive[o.Session] = at
 		}
 		for _, h := range o.Holders {
-			w.lastAlive[h.Session], w.lastHeld[h.Token] = at, at
+			w.lastAlive[h.Session], w.lastHeld[h.Token], w.lastValid[h.Stage] = at, at, at
+		}
+		if o.Resumes() && (o.Status == history.OK || o.Code == history.Busy) {
+			w.lastValid[w.rules.Tickets.Of(o.Stage).Key] = at
 		}
 	}
 }

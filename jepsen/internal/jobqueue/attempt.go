@@ -154,7 +154,7 @@ func (a *attempt) detach(ctx context.Context, name string, maxHold time.Duration
 		r.WaitMillis = 1 // it often gives up while the command is on its way
 	}
 	o := a.call(history.Op{
-		Kind: history.Detach, Stage: q.stages.Add(1), MaxHold: r.MaxHoldMillis * int64(time.Millisecond),
+		Kind: history.Detach, Stage: q.stages.Add(1), MaxHold: r.MaxHoldMillis * int64(time.Millisecond), Parks: true,
 	})
 	response, err := a.process.Send(r).Wait(ctx)
 	q.expect(a.process, err)

@@ -7,8 +7,9 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// A detachedHold keeps a lock between two grants. It has no session, so only a release that frees,
-// the next detach or a lapse ends it. Its resumer's grant is an ordinary one, which can outlast it.
+// A detachedHold keeps a lock between two grants, after a detach without Op.Parks. It has no session,
+// so only a release that frees, the next detach or a lapse ends it. Its resumer's grant is an
+// ordinary one, which can outlast it.
 type detachedHold struct {
 	name  string
 	stage uint64
@@ -32,7 +33,7 @@ func (s State) Stage(name string) (stage, token uint64) {
 // grantsOn counts the grants that include a lock.
 func (s State) grantsOn(name string) (n int) {
 	for i := range s.grants {
-		if slices.ContainsFunc(s.grants[i].holds, func(h hold) bool { return h.want.Name == name }) {
+		if s.grants[i].includes(name) {
 			n++
 		}
 	}
@@ -48,6 +49,9 @@ func (r Rules) detach(s State, o *history.Op) (State, bool) {
 	if at < 0 {
 		return s, o.Status == history.Unknown
 	}
+	if o.Parks {
+		return r.park(s, at, o)
+	}
 	want := s.grants[at].holds[0].want
 	if len(s.grants[at].holds) > 1 || want.Mode != history.Exclusive || s.grantsOn(want.Name) > 1 {
 		return s, o.Status == history.Unknown
@@ -60,7 +64,7 @@ func (r Rules) detach(s State, o *history.Op) (State, bool) {
 		}
 		s.highest = s.highest.with(series, d.token)
 	}
-	s.grants = slices.Delete(slices.Clone(s.grants), at, at+1)
+	s = s.without(at)
 	s.detached = append(s.withoutDetached(d.name).detached, d)
 	slices.SortFunc(s.detached, func(a, b detachedHold) int { return cmp.Compare(a.name, b.name) })
 	return s, true
@@ -71,13 +75,16 @@ func (r Rules) detach(s State, o *history.Op) (State, bool) {
 func (s State) letsPast(o *history.Op, name string, reenters bool) bool {
 	d, found := s.detachedOn(name)
 	if o.Resumes() {
-		return d.stage == o.Stage && !reenters
+		return d.stage == o.Stage && !reenters && len(o.Wants) == 1 && o.Wants[0].Mode == history.Exclusive
 	}
 	return !found || reenters
 }
 
 // allowsRefusal reports whether a resume can fail as o did. It has no queue to explain a refusal.
-func (s State) allowsRefusal(o *history.Op) bool {
+func (r Rules) allowsRefusal(s State, o *history.Op) bool {
+	if at := r.presented(s, o.Stage); at >= 0 {
+		return o.Code != history.NotHeld && (o.Code != history.Busy || s.grants[at].isResumed())
+	}
 	name := o.Wants[0].Name
 	d, _ := s.detachedOn(name)
 	switch o.Code {

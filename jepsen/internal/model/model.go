@@ -26,6 +26,15 @@ type grant struct {
 	session uint64
 	owner   string
 	holds   []hold
+	custody custody
+}
+
+func (g *grant) belongsTo(session uint64, owner string) bool {
+	return g.session == session && g.owner == owner && !g.custody.parked
+}
+
+func (g *grant) includes(name string) bool {
+	return slices.ContainsFunc(g.holds, func(h hold) bool { return h.want.Name == name })
 }
 
 // A State records the holders of all locks. It is immutable: each step returns a new State.
@@ -44,6 +53,8 @@ type Rules struct {
 	TriesOnly bool
 	// TokensPerName means that the locks do not draw their tokens from one sequence: see series.
 	TokensPerName bool
+	// Tickets says which stages share a secret.
+	Tickets history.Tickets
 }
 
 // Ignores reports whether o changes no state, and is allowed in every state.
@@ -79,7 +90,9 @@ func (r Rules) Step(s State, o *history.Op) (State, bool) {
 	case history.Detach:
 		return r.detach(s, o)
 	case history.Lapse:
-		return s.lapse(o.Stage), true
+		return r.lapseParked(s.lapse(o.Stage), o), true
+	case history.Finish:
+		return r.finish(s, o)
 	case history.Extend, history.Store:
 		return s, s.extended(o)
 	case history.Close, history.Ended:
@@ -116,7 +129,7 @@ func (r Rules) acquire(s State, o *history.Op) (State, bool) {
 		// Handled below.
 	}
 	if o.Resumes() {
-		return s, s.allowsRefusal(o)
+		return s, r.allowsRefusal(s, o)
 	}
 	if o.Code == history.Busy && r.TriesOnly {
 		return s, !available
@@ -126,7 +139,17 @@ func (r Rules) acquire(s State, o *history.Op) (State, bool) {
 
 // give returns s with o's locks granted, or false if their holders or tokens rule that out.
 func (r Rules) give(s State, o *history.Op) (State, bool) {
-	g := grant{id: o.Grant, session: o.Session, owner: o.Owner, holds: make([]hold, len(o.Wants))}
+	if o.Resumes() {
+		if at := r.presented(s, o.Stage); at >= 0 {
+			return r.resume(s, at, o)
+		}
+	}
+	return r.grant(s, o, custody{})
+}
+
+// grant is give for a state in which the new grant replaces no other.
+func (r Rules) grant(s State, o *history.Op, c custody) (State, bool) {
+	g := grant{id: o.Grant, session: o.Session, owner: o.Owner, holds: make([]hold, len(o.Wants)), custody: c}
 	next := s
 	next.grants = slices.Clone(s.grants)
 	depth := uint32(1)
@@ -137,7 +160,7 @@ func (r Rules) give(s State, o *history.Op) (State, bool) {
 		}
 		series := r.seriesOf(want, len(o.Wants) > 1)
 		own, n, ok := next.admits(o, &want, token)
-		if !ok || !s.letsPast(o, want.Name, n > 0) {
+		if !ok || g.isResumed() && n > 0 || !g.isResumed() && !s.letsPast(o, want.Name, n > 0) {
 			return s, false
 		}
 		if n == 0 && token != 0 {
@@ -177,13 +200,13 @@ func (s *State) admits(o *history.Op, want *history.LockSpec, token uint64) (own
 			if h.want.Name != want.Name {
 				continue
 			}
-			mine := g.session == o.Session && g.owner == o.Owner
+			mine := g.belongsTo(o.Session, o.Owner)
 			switch {
 			case h.want.Limit != want.Limit: // a different limit, or not a semaphore
 				return hold{}, 0, false
 			case want.Mode == history.Permits:
 				taken += uint64(h.want.Permits)
-			case mine && h.want.Mode != want.Mode:
+			case mine && (h.want.Mode != want.Mode || g.isResumed()):
 				return hold{}, 0, false
 			case mine:
 				if h.token != 0 && token != 0 && h.token != token {
@@ -210,7 +233,7 @@ func (s *State) admits(o *history.Op, want *history.LockSpec, token uint64) (own
 func (s *State) learn(o *history.Op, name string, token uint64) bool {
 	for i := range s.grants {
 		g := &s.grants[i]
-		if g.session != o.Session || g.owner != o.Owner {
+		if !g.belongsTo(o.Session, o.Owner) {
 			continue
 		}
 		g.holds = slices.Clone(g.holds)
@@ -229,7 +252,7 @@ func (s *State) learn(o *history.Op, name string, token uint64) bool {
 
 // find returns the index of a grant, or -1 if it is not held.
 func (s State) find(session, id uint64) int {
-	return slices.IndexFunc(s.grants, func(g grant) bool { return g.id == id && g.session == session })
+	return slices.IndexFunc(s.grants, func(g grant) bool { return g.id == id && g.session == session && !g.custody.parked })
 }
 
 func (s State) release(o *history.Op) (State, bool) {
@@ -245,9 +268,9 @@ func (s State) release(o *history.Op) (State, bool) {
 		for _, h := range s.grants[at].holds {
 			s = s.withoutDetached(h.want.Name)
 		}
+		return s.without(at), true
 	}
-	s.grants = slices.Delete(slices.Clone(s.grants), at, at+1)
-	return s, true
+	return s.drop(at), true
 }
 
 // abandon revokes an abandoned acquire's grant, or prevents it from being issued later. An
@@ -255,8 +278,7 @@ func (s State) release(o *history.Op) (State, bool) {
 // share a unique grant ID.
 func (s State) abandon(o *history.Op) State {
 	if at := s.find(o.Session, o.Grant); at >= 0 {
-		s.grants = slices.Delete(slices.Clone(s.grants), at, at+1)
-		return s
+		return s.drop(at)
 	}
 	if o.Status == history.Unknown {
 		return s // it can still be granted later; not recording it means fewer states
@@ -276,12 +298,16 @@ func (s State) extended(o *history.Op) bool {
 	return true
 }
 
-// end ends a session, which frees its locks and bars it from further grants.
+// end ends a session, which ends its grants and bars it from further grants.
 func (s State) end(o *history.Op) (State, bool) {
 	if o.Status == history.Fail || s.hasEnded(o.Session) {
 		return s, o.Status != history.OK || o.Kind == history.Ended
 	}
-	s.grants = slices.DeleteFunc(slices.Clone(s.grants), func(g grant) bool { return g.session == o.Session })
+	for at := len(s.grants) - 1; at >= 0; at-- {
+		if g := &s.grants[at]; g.session == o.Session && !g.custody.parked {
+			s = s.drop(at)
+		}
+	}
 	at, _ := slices.BinarySearch(s.ended, o.Session)
 	s.ended = slices.Insert(slices.Clone(s.ended), at, o.Session)
 	return s, true

@@ -13,6 +13,9 @@ import (
 // allowsView reports whether an inspection could have seen these holders. An owner's reentrant
 // grants appear as one hold.
 func (s State) allowsView(o *history.Op) bool {
+	if slices.ContainsFunc(o.Holders, func(h history.Holder) bool { return s.showsOldToken(o.Name, h) }) {
+		return false
+	}
 	seen := slices.Clone(o.Holders)
 	held := s.holders(o.Name)
 	// An unknown token matches any other, so it must not take the match of a known one.
@@ -22,7 +25,7 @@ func (s State) allowsView(o *history.Op) bool {
 	for _, have := range held {
 		at := slices.IndexFunc(seen, func(h history.Holder) bool {
 			return h.Session == have.Session && h.Owner == have.Owner && h.Mode == have.Mode && h.Permits == have.Permits &&
-				(h.Token == have.Token || h.Token == 0 || have.Token == 0)
+				(h.Token == have.Token || h.Token == 0 || have.Token == 0) && (h.Stage == have.Stage || h.Stage == 0)
 		})
 		if at < 0 {
 			return false
@@ -45,8 +48,11 @@ func (s State) holders(name string) (all []history.Holder) {
 			holder := history.Holder{
 				Session: g.session, Owner: g.owner, Mode: h.want.Mode, Permits: h.want.Permits, Token: h.token,
 			}
+			if g.custody.parked {
+				holder.Stage = g.custody.oldest.Key
+			}
 			again := h.want.Mode != history.Permits && slices.ContainsFunc(all, func(other history.Holder) bool {
-				return other.Session == holder.Session && other.Owner == holder.Owner
+				return other.Session == holder.Session && other.Owner == holder.Owner && other.Stage == holder.Stage
 			})
 			if !again {
 				all = append(all, holder)
@@ -81,6 +87,9 @@ func (s State) key() string {
 func (g *grant) String() string {
 	holds := slices.Clone(g.holds)
 	slices.SortFunc(holds, func(a, b hold) int { return cmp.Compare(a.want.Name, b.want.Name) })
+	if g.custody != (custody{}) {
+		return fmt.Sprintf("%d/%s #%d %v %v", g.session, g.owner, g.id, holds, g.custody)
+	}
 	return fmt.Sprintf("%d/%s #%d %v", g.session, g.owner, g.id, holds)
 }
 
@@ -92,11 +101,11 @@ func (s State) Holders(name string) (sessions []uint64) {
 	return sessions
 }
 
-// Grants returns the number of grants that are held.
-func (s State) Grants() int { return len(s.grants) }
-
-// Detached returns the number of detached holds.
-func (s State) Detached() int { return len(s.detached) }
+// ChangesLocks reports whether a step from s to next has granted, freed, parked or finished anything.
+func (s State) ChangesLocks(next State) bool {
+	return !slices.Equal(s.detached, next.detached) ||
+		!slices.EqualFunc(s.grants, next.grants, func(a, b grant) bool { return a.custody == b.custody })
+}
 
 // Holds reports whether the session holds the grant.
 func (s State) Holds(session, id uint64) bool { return s.find(session, id) >= 0 }

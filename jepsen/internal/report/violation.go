@@ -232,6 +232,10 @@ func request(o *history.Op) string {
 		return fmt.Sprintf("asks to detach the lock, as stage %d", o.Stage)
 	case history.Lapse:
 		return fmt.Sprintf("loses stage %d", o.Stage)
+	case history.Finish:
+		return fmt.Sprintf("asks to end the ticket of stage %d", o.Stage)
+	case history.Kill:
+		return "is killed"
 	case history.Loss:
 		return "loses the lock"
 	case history.Ended:
