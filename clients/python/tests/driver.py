@@ -81,6 +81,10 @@ def seconds(milliseconds):
     return milliseconds / 1000 if milliseconds else None
 
 
+def timeout_of(request):
+    return seconds(max(request.get("wait_ms", 0), 0))
+
+
 class Listener:
     """Calls a function once a promise is done. The suite has too many grants for a thread each."""
 
@@ -133,7 +137,7 @@ class Resolver:
 
 
 class OrderedFailure(Exception):
-    """What a job's function raises for a `release` with `fail`."""
+    """What the program's function raises for a `release` or a `hand_off` with `fail`."""
 
 
 class OrderedStop(asyncio.CancelledError):
@@ -305,7 +309,12 @@ class Driver:
     def lock(self, request):
         client = self.client(request)
         if "ticket" in request:
-            return client.resume(request["ticket"])
+            return client.resume(
+                request["ticket"],
+                max_hold=seconds(request.get("max_hold_ms")),
+                who=request.get("who"),
+                why=request.get("why"),
+            )
         specs = request.get("locks", [])
         if "candidate" in request:
             return client.election(specs[0]["name"], request["candidate"])
@@ -422,19 +431,46 @@ class Driver:
     async def op_detach(self, request):
         if (grant := self.grants.get(request["grant"])) is None:
             return {"ok": False}
-        max_hold, wait_ms = request.get("max_hold_ms", 0) / 1000, request.get("wait_ms", 0)
+        max_hold = request.get("max_hold_ms", 0) / 1000
         try:
-            ticket = await result(grant.detach(max_hold, timeout=seconds(max(wait_ms, 0))))
+            ticket = await result(grant.detach(max_hold, timeout=timeout_of(request)))
         except (lockd.LockLost, lockd.NotHeld):
             return {"ok": False}
         return {"ok": True, "ticket": ticket}
+
+    async def op_hand_off(self, request):
+        def enqueue(ticket):
+            if request.get("fail"):
+                raise OrderedFailure(ticket)
+            return ticket
+
+        if (grant := self.grants.get(request["grant"])) is None:
+            return {"ok": False}
+        max_hold = request.get("max_hold_ms", 0) / 1000
+        try:
+            ticket = await result(
+                grant.hand_off(enqueue, max_hold=max_hold, timeout=timeout_of(request))
+            )
+        except (lockd.LockLost, lockd.NotHeld):
+            return {"ok": False}
+        except OrderedFailure as failure:
+            return {"error": "failed", "message": str(failure)}
+        return {"ok": True, "ticket": ticket}
+
+    async def op_discard(self, request):
+        ticket = request.get("ticket", "")
+        await result(self.client(request).discard(ticket, timeout=timeout_of(request)))
+        return {"ok": True}
 
     async def op_release(self, request):
         grant = self.grants.pop(request["grant"], None)
         if call := self.work.pop(request["grant"], None):
             failure, stop = request.get("fail"), request.get("stop")
             return await self.while_held(grant, lambda _: call.finish(failure, stop))
-        return await self.while_held(grant, lambda g: g.release())
+        try:
+            return await self.while_held(grant, lambda g: g.release())
+        except lockd.Closed:  # it has not freed a resumed grant's locks
+            return {"ok": False}
 
     async def op_watch(self, request):
         def watch(grant):

@@ -35,6 +35,7 @@ class ScriptedCase(unittest.TestCase):
         self.engine = Engine(EngineOptions(dialer, SessionOptions(10, lambda: "test"), 10), "")
         self.logged = []
         self.session.retention._log = self.engine._retries._log = self.logged.extend
+        self.engine._finishes._log = self.logged.extend
         [self.hello] = self.connect()
         self.receive(event="opened", session="7", cluster="c1")
 

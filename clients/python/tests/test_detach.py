@@ -1,7 +1,9 @@
 """Hands a lock on with a ticket. The same cases run on a real node and on the fake."""
 
 import asyncio
+import base64
 import contextlib
+import dataclasses
 import traceback
 from unittest import mock
 
@@ -9,6 +11,7 @@ from world import (
     PATIENCE,
     Case,
     FakeCase,
+    TicketHelpers,
     expire,
     free_address,
     in_thread,
@@ -22,7 +25,23 @@ LONG = 10 * PATIENCE
 KEY = "000102030405060708090a0b0c0d0e0f"
 
 
+def encoded(name):
+    return base64.urlsafe_b64encode(name.encode()).decode().rstrip("=")
+
+
 class TicketTest(FakeCase):
+    def test_spelling(self):
+        client = self.client()
+        locks = [client.semaphore("b", 8, 2), client.rwlock("a").read, "c"]
+        with client.all(locks) as grant:
+            ticket = grant.detach(LONG)
+        self.assertRegex(ticket, r"^lockd2\.1\.2of8\.Yg\.s\.YQ\.x\.Yw\.[0-9a-f]{32}$")
+        with client.resume(ticket) as grant:
+            second = grant.hand_off(str, max_hold=LONG)
+        self.assertEqual(second, ticket.replace("lockd2.1.", "lockd2.2."))
+        with client.resume(second.replace(".2.", ".2147483647.")) as grant:
+            self.assertRaisesRegex(lockd.Invalid, "stages", grant.hand_off, str, max_hold=LONG)
+
     def test_forms_that_queues_and_files_deliver(self):
         ticket = f"lockd1.w6l0w6kvPz8_Pj4-.{KEY}"
         for form in ticket, f" {ticket}\r\n", f"\ufeff{ticket}", f"\ufeff{ticket}\n".encode():
@@ -39,35 +58,26 @@ class TicketTest(FakeCase):
         keys = [KEY[1:], KEY + "0", KEY.upper()]
         tickets = [None, 5, "", b"\xff", KEY, f"lockd2.YQ.{KEY}", f"lockd1.{KEY}"]
         tickets += [f"lockd1.{name}.{KEY}" for name in names] + [f"lockd1.YQ.{k}" for k in keys]
-        with self.client().lock("export-17") as grant:
-            ticket = grant.detach(LONG)
-        tickets += [ticket[:size] for size in range(len(ticket))]
+        stages = ["", "0", "01", "+1", "-1", "2147483648", "\u0661", "9" * 5000]
+        modes = ["", "X", "e", "0of1", "2of1", "01of2", "1of02", "1of4294967296", "of", "1of"]
+        bodies = [f"{stage}.x.YQ" for stage in stages] + [f"1.{mode}.YQ" for mode in modes]
+        bodies += [f"1.x.{name}" for name in names] + ["1", "1.x", "1.x.YQ.s.YQ", "1.x.YQ.x"]
+        bodies.append("1" + "".join(f".x.{encoded(str(i))}" for i in range(65)))
+        tickets += [f"lockd2.{body}.{KEY}" for body in bodies] + [f"lockd3.1.x.YQ.{KEY}"]
+        for locks in ["export-17"], ["one", "two"]:
+            with self.client().all(locks) as grant:
+                ticket = grant.detach(LONG)
+            tickets += [ticket[:size] for size in range(len(ticket))]
         for ticket in tickets:
             with self.subTest(ticket), self.assertRaises(lockd.Invalid) as raised:
                 client.resume(ticket)
+            self.assertRaises(lockd.Invalid, client.discard, ticket)
             text = "".join(traceback.format_exception(lockd.Invalid, raised.exception, None))
             self.assertNotIn(KEY[1:], text.lower())
         self.assertFalse(client._engine.is_running)
 
 
-class Cases:
-    def ticket(self, max_hold=LONG):
-        with self.client() as client, client.lock(self.name) as grant:
-            return grant.detach(max_hold)
-
-    def assert_freed(self, ticket):
-        self.until_lock_has(0, 0)
-        self.assertRaises(lockd.HoldEnded, self.client().resume(ticket).acquire)
-
-    def finish_work(self, ticket):
-        """Shows that the hold has remained."""
-        lock = self.client().resume(ticket)
-        with contextlib.suppress(lockd.HoldEnded):
-            until(lock.acquire)
-        self.assertTrue(lock.owned(), "the hold has ended")
-        lock.release()
-        self.assert_freed(ticket)
-
+class Cases(TicketHelpers):
     def test_lock_is_never_free_in_between(self):
         sender, worker, rival = self.client(), self.client(), self.client().lock(self.name)
         with sender.lock(self.name) as grant:
@@ -102,7 +112,7 @@ class Cases:
             ticket = self.ticket()
             with self.assertRaises(error), self.client().resume(ticket) as grant:
                 raise error
-            self.assertTrue(grant.release())  # a second release does nothing
+            self.assertFalse(grant.release())  # a second release frees nothing
             self.finish_work(ticket)
 
     def test_closed_generator_leaves_the_hold(self):
@@ -207,9 +217,6 @@ class Cases:
     def test_unsuitable_grants_stay_valid(self):
         client, name = self.client(), self.name
         for lock, advice in (
-            (client.rwlock(name + "1").read, "exclusive"),
-            (client.semaphore(name + "2", 1), "exclusive"),
-            (client.all([name + "3", name + "4"]), "one lock"),
             (client.lock(name + "5", min_hold=LONG), "min_hold"),
             (client.election(name + "6", "ann"), "leader"),
         ):
@@ -325,9 +332,9 @@ class FakeTest(Cases, FakeCase):
     def test_max_hold_spares_a_worker(self):
         ticket = self.ticket()
         with self.client().resume(ticket) as grant:
-            self.cluster._dialer.node.table.holders(self.name)[0].ends_at = 0
-            self.until_lock_has(1, 0)
-            self.assertRaises(lockd.HoldEnded, self.client().resume(ticket).acquire)
+            [holder] = self.cluster._dialer.node.table.holders(self.name)
+            holder.ticket = dataclasses.replace(holder.ticket, deadline=0)
+            self.assertFalse(self.client().resume(ticket).acquire())
             self.assertFalse(self.client().lock(self.name).acquire(timeout=0))
             ticket = grant.detach(LONG)
         self.finish_work(ticket)

@@ -4,7 +4,12 @@ from scripted import ScriptedCase
 from world import lockd
 
 from lockd._protocol.requests import Detach, Inspect, Release
+from lockd._protocol.spec import Part
+from lockd._protocol.ticket import Ticket
 from lockd._protocol.window import WINDOW_SIZE
+
+TICKET = Ticket((Part("a"),), 0, "0" * 32)
+OTHER = Ticket((Part("a"),), 0, "1" * 32)
 
 
 class DetachTest(ScriptedCase):
@@ -12,7 +17,7 @@ class DetachTest(ScriptedCase):
         super().setUp()
         self.hold = self.delivered()
         self.holder = lockd.Grant(self.engine, self.hold)
-        self.detach = self.request(Detach(self.hold, "0" * 32, 1000))
+        self.detach = self.request(Detach(self.hold, TICKET, 1000))
 
     def assert_withdrawn(self):
         lines = self.sent()
@@ -28,7 +33,7 @@ class DetachTest(ScriptedCase):
     # fault:python-check-passes-during-detach
     def test_only_a_refusal_makes_the_grant_valid_again(self):
         self.assertRaisesRegex(lockd.NotHeld, "being detached", self.holder.check)
-        second = self.submit(Detach(self.hold, "1" * 32, 1000))
+        second = self.submit(Detach(self.hold, OTHER, 1000))
         self.assertIsInstance(second.error, lockd.NotHeld)
         self.respond(self.detach, "level", error="finalize the upgrade")
         self.assertIsInstance(self.detach.error, lockd.Unsupported)
@@ -54,32 +59,25 @@ class DetachTest(ScriptedCase):
         self.assert_withdrawn()
 
     def assert_freed_by_next_session(self):
-        self.assertEqual(len(self.session.waiting), 1)
         self.sent()
         [hello] = self.connect()
         self.assertNotIn("session", hello)
         self.receive(event="opened", session="8", cluster="c1")
-        [resume] = self.sent()
+        [finish] = self.sent()
         self.assertEqual(
-            (resume["locks"], resume["resume"], resume["hold_key"], resume["wait_ms"]),
-            ([{"name": "a"}], True, "0" * 32, 0),
+            (finish["op"], finish["name"], finish["hold_key"]), ("finish", "a", "0" * 32)
         )
-        self.receive(id=resume["id"], status="ok", grant="9", tokens=["6"], count=1)
-        [release] = self.sent()
-        self.assertEqual(
-            (release["op"], release["grant"], release["frees"]), ("release", "9", True)
-        )
-        return release
+        return finish
 
     # fault:python-detach-outlives-session
     def test_session_ends_before_the_abandon(self):
         self.session.withdraw_detach(self.detach, lockd.Error())
-        for _ in range(2):  # the next one ends too, before its release has a response
+        for _ in range(2):  # the next one ends too, before its finish has a response
             self.receive(event="ended")
-            release = self.assert_freed_by_next_session()
-        self.receive(id=release["id"], status="ok", at_ms=self.ms())
+            finish = self.assert_freed_by_next_session()
+        self.receive(id=finish["id"], status="ok", at_ms=self.ms())
         self.receive(event="ended")
-        self.assertEqual(self.session.waiting, [])
+        self.assertEqual(self.engine.unfinished(), [])
 
     def test_session_ends_before_the_response(self):
         self.receive(event="ended")
@@ -90,7 +88,7 @@ class DetachTest(ScriptedCase):
     def test_end_of_the_session_leaves_a_ticket_that_its_caller_can_still_take(self):
         self.respond(self.detach)
         self.receive(event="ended")
-        self.assertEqual((self.detach.error, self.session.waiting), (None, []))
+        self.assertEqual((self.detach.error, self.engine.unfinished()), (None, []))
         self.session.withdraw_detach(self.detach, lockd.Error())
         self.assert_freed_by_next_session()
 
@@ -102,7 +100,7 @@ class DetachTest(ScriptedCase):
         self.receive(event="opened", session="7", cluster="c1")
         self.sent()
         hold = self.delivered()
-        unsent = self.submit(Detach(hold, "1" * 32, 1000))
+        unsent = self.submit(Detach(hold, OTHER, 1000))
         self.session.advance()  # no connection takes the output
         self.session.detaches.refuse_unsent(unsent)
         self.assertEqual(self.sent(), [])
@@ -110,7 +108,7 @@ class DetachTest(ScriptedCase):
 
     def test_copy_that_no_connection_took_does_not_count(self):
         hold = self.delivered()
-        detach = self.submit(Detach(hold, "1" * 32, 1000))
+        detach = self.submit(Detach(hold, OTHER, 1000))
         self.session.advance()
         self.connect()
         self.receive(event="opened", session="7", cluster="c1")

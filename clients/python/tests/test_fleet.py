@@ -7,6 +7,7 @@ import world  # noqa: F401  # it makes lockd importable
 
 from lockd._native import now
 from lockd._protocol.addresses import Directory, Members, look_up
+from lockd._protocol.finishes import Finishes
 from lockd._protocol.fleet import Fleet, Membership
 from lockd._protocol.options import SessionOptions
 from lockd._protocol.session import Session
@@ -26,7 +27,7 @@ class FleetTest(unittest.TestCase):
         self.fleet.label = NEW.fleet
         self.fleet.record(first, NEW, "old")
         self.fleet.record(self.second, NEW, "old")
-        self.session = Session(SessionOptions(ttl=3600, label=lambda: ""), lambda _: None)
+        self.session = Session(SessionOptions(ttl=3600, label=lambda: ""), Finishes(print), print)
 
     def test_joins_and_logs(self):
         self.assertIsNone(self.fleet.join(NEW, "old", self.session))

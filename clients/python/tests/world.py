@@ -237,6 +237,27 @@ class FakeCase(unittest.TestCase):
         until(lambda: self.cluster.waiters(name or self.name) == waiters)
 
 
+class TicketHelpers:
+    """For a Case or a FakeCase."""
+
+    def ticket(self, max_hold=10 * PATIENCE):
+        with self.client() as client, client.lock(self.name) as grant:
+            return grant.detach(max_hold)
+
+    def assert_freed(self, ticket):
+        self.until_lock_has(0, 0)
+        self.assertRaises(lockd.HoldEnded, self.client().resume(ticket).acquire)
+
+    def finish_work(self, ticket):
+        """Shows that the hold has remained."""
+        lock = self.client().resume(ticket)
+        with contextlib.suppress(lockd.HoldEnded):
+            until(lock.acquire)
+        self.assertTrue(lock.owned(), "the hold has ended")
+        lock.release()
+        self.assert_freed(ticket)
+
+
 class SlowNode:
     """A fake node that holds back every release."""
 

@@ -46,8 +46,9 @@ class NotAcquired(Error, TimeoutError):
 class HoldEnded(Error):
     """No detached lock has this ticket any more, so a retry cannot succeed.
 
-    A worker has freed it or detached it again, its max hold has expired, or an operator has
-    released it. So this does not prove that the work was done: check your own records.
+    A worker has freed it or detached it again, a later stage has resumed it, the ticket was
+    discarded, its max hold has expired, or an operator has released it. So this does not prove
+    that the work was done: check your own records.
     """
 
 
@@ -84,8 +85,9 @@ class Unavailable(Error, ConnectionError):
     """No node responded in time.
 
     After an acquire, the caller does not hold the lock, and it is unknown who does. An extension or
-    a store continues in the background, and might still take effect. A detach that might have been
-    sent ends its grant, and the client frees the lock in the background.
+    a store continues in the background, and might still take effect, and so does a discard. A
+    detach that might have been sent ends its grant, and the client undoes it in the background.
+    From `Client.close`, a lock that the client should have freed might stay held for its ticket.
     """
 
 

@@ -53,7 +53,7 @@ class FakeCluster:
     """Locks for the clients of one process. It needs no server, and reads no configuration.
 
     It has FIFO queues, increasing tokens, max and min holds, deadlock detection, `wanted`, stored
-    values, jobs and detached locks. It has no access policy and no outages.
+    values, jobs and tickets. It has no access policy and no outages.
 
     From its creation until `close`, every client of the process uses it instead of the network,
     even one that decorated functions at import. If several are open, they use the newest. Only a
@@ -84,7 +84,8 @@ class FakeCluster:
     def revoke(self, name: str) -> int:
         """Revokes the grants of all of a lock's holders, and returns how many there were.
 
-        When it returns, their `check` raises LockLost, and the next waiter has been granted.
+        When it returns, their `check` raises LockLost, and the next waiter has been granted. A
+        detached or resumed lock is freed too, and its ticket ends.
         """
         with self._dialer.mutex:
             count = self._dialer.node.revoke(name)
@@ -97,7 +98,7 @@ class FakeCluster:
     def holders(self, name: str) -> int:
         """Returns how many grants hold a lock. A min hold that outlasts its grant counts as one.
 
-        So does a detached lock, and the grant that has resumed it is a second.
+        So does a detached lock, whether or not a worker has resumed it.
         """
         with self._dialer.mutex:
             self._dialer.node.advance()  # nothing else does, once all clients have closed

@@ -1,8 +1,15 @@
 from __future__ import annotations
 
+import inspect
+from collections.abc import Awaitable, Callable
+from typing import TypeVar, overload
+
 from .._core.grant import BaseGrant, BaseLost, BaseWanted
+from .._core.handoff import Handoff, require_run
 from .._core.run import current
 from .._waiting import run_async
+
+T = TypeVar("T")
 
 
 class Lost(BaseLost):
@@ -111,18 +118,70 @@ class Grant(BaseGrant):
         """
         await run_async(self._store(value, name, ephemeral=ephemeral))
 
-    async def detach(self, max_hold: float, *, timeout: float | None = None) -> str:
-        """Ends the grant but keeps its lock taken, and returns a ticket for `Client.resume`.
+    @overload
+    async def hand_off(
+        self,
+        enqueue: Callable[[str], Awaitable[T]],
+        *,
+        max_hold: float,
+        timeout: float | None = None,
+    ) -> T: ...
 
-        The ticket is a secret: keep it out of logs. The lock then outlives this process. `check`
+    @overload
+    async def hand_off(
+        self, enqueue: Callable[[str], T], *, max_hold: float, timeout: float | None = None
+    ) -> T: ...
+
+    async def hand_off(
+        self, enqueue: Callable[[str], object], *, max_hold: float, timeout: float | None = None
+    ) -> object:
+        """Detaches the grant, calls `enqueue(ticket)`, and returns that function's result.
+
+        If `enqueue` raises, the client discards the ticket, which frees the locks, and re-raises.
+        It waits for that for at most a TTL, and then continues in the background. After
+        a cancellation, it does not wait. If the job has reached the queue nevertheless, its worker
+        gets HoldEnded, or keeps the locks if it has already resumed them.
+
+        On a resumed grant, the ticket is for the job's next stage, which needs feature level 3.
+        The earlier ticket stays valid until the new one is resumed. So if `enqueue` raises or the
+        process dies, the locks stay taken, and the redelivery of this stage resumes them. Let the
+        exception reach the queue: the end of the block no longer frees the locks.
+
+        Args:
+            enqueue: Passes the ticket, which is a secret, to a worker. Its result is awaited if it
+                is awaitable.
+            max_hold: The seconds after which the ticket expires, as for `detach`.
+            timeout: The seconds to wait for the detach's response. The default is the client's.
+
+        Raises:
+            TypeError: `enqueue` is not callable, or returns a coroutine or a generator that has
+                not run, which counts as its failure.
+            Error: As for `detach`, whose outcome can be unknown. `enqueue` was not called.
+        """
+        handoff = Handoff(self, enqueue, max_hold, timeout)
+        try:
+            result = enqueue(await run_async(handoff.detach()))
+            return require_run(await result if inspect.isawaitable(result) else result)
+        except BaseException as error:
+            await run_async(handoff.undo(error))
+            raise
+        finally:
+            handoff.end()
+
+    async def detach(self, max_hold: float, *, timeout: float | None = None) -> str:
+        """Ends the grant but keeps its locks taken, and returns a ticket for `Client.resume`.
+
+        Prefer `hand_off`, which also frees the locks if the ticket never reaches a queue.
+
+        The ticket is a secret: keep it out of logs. The locks then outlive this process. `check`
         raises NotHeld, and a release and the end of the grant's block do nothing. Detaching a
-        resumed grant ends its old ticket.
+        resumed grant ends its old ticket. Read locks, permits and sets need feature level 3.
 
         A refusal, such as Invalid, Unsupported or an exceeded quota, keeps the grant valid. So does
         an outage in which nothing was sent. After an unknown outcome, including a cancellation,
         the grant is lost, and its block cannot succeed. The client then undoes the detach and
         releases the grant in the background, even after its session has expired. If the client is
-        closed before it can, the lock can stay taken until `max_hold`.
+        closed before it can, the close fails, and the locks can stay taken until `max_hold`.
 
         Args:
             max_hold: The seconds after which the ticket expires, at most a year. That frees the
@@ -130,9 +189,9 @@ class Grant(BaseGrant):
             timeout: The seconds to wait for the response. The default is the client's.
 
         Raises:
-            Invalid: An argument is out of range. Or the grant is not of one exclusive lock, has a
-                min hold, has been re-entered, or is a job's or a leader's.
-            Unsupported: The backend or the cluster's feature level cannot keep a detached lock.
+            Invalid: An argument is out of range. Or the grant has a min hold, has been re-entered,
+                or is a job's or a leader's.
+            Unsupported: The backend or the cluster's feature level cannot detach this grant.
             Forbidden: The cluster's policy does not let this client acquire the lock.
             LockLost: The grant was lost.
             NotHeld: The grant was released or detached, or another call is detaching it.
@@ -148,12 +207,15 @@ class Grant(BaseGrant):
         outage, it logs an error and returns False, and the release continues in the background.
         Inside other blocks or jobs, it waits for at most half of the time that they have left.
 
-        Releasing a valid grant from `Client.resume` frees the lock, and ends its ticket.
+        Releasing a valid grant from `Client.resume` frees its locks, and ends its ticket, even if
+        the session ends first: see `Client.close`. A resumed grant that is no longer valid leaves
+        the locks for a redelivery. The call then raises, or returns False after a failed block.
 
         Raises:
             Ambiguous: The grant is a job's, which releases it itself.
             LockLost: The grant was lost for good, so another holder might have overlapped. Or it is
-                a block's, and an outage has interrupted it.
+                a block's, or a resumed one, and an outage has interrupted it.
+            Closed: The grant is a resumed one, and the client was closed before it freed the locks.
         """
         return await run_async(self._release())
 

@@ -194,16 +194,20 @@ class ReentrantLock(DistributedLock, ReentrantHandle[Grant]):
 
 
 class ResumableLock(DistributedLock, ResumeHandle[Grant]):
-    """A handle on a detached lock, from `Client.resume`. One worker at a time can acquire it.
+    """A handle on a ticket's locks, from `Client.resume`. One worker at a time can acquire it.
 
     An acquire only tries, whatever its timeout, and never re-enters. While another worker has the
     lock, `acquire` returns False and a block raises NotAcquired: retry later. Both raise HoldEnded
-    once the ticket is no longer valid. The grant is an ordinary one, with a higher token.
+    once the ticket is no longer valid. The grant is an ordinary one, with a higher token for each
+    of its locks in `tokens`.
 
     The lock is freed by a block that ends without an exception and has not lost its grant, or by
     `release` of a valid grant. After any other end, the ticket can be resumed again: at once after
     an exception, a cancellation or a close, and within one TTL after a crash. So prefer a block to
     `release` in a `finally` clause, and raise to leave the work unfinished.
+
+    A success frees the lock even if an outage ends the session first: the client then delivers it
+    from its next session. See `Client.close` for a program that ends before that.
 
     A block that a close or the loss of an enclosing lock has told to stop might have ended early.
     So it raises Closed or LockLost, and leaves the lock, unless it has called `grant.release()`.

@@ -13,12 +13,18 @@ from .._protocol.lease import Hold, Stretch
 from .._protocol.notices import log_notices
 from .._protocol.promise import Promise
 from .._protocol.requests import Release, Request
+from .._protocol.spec import to_milliseconds
 from .._waiting import Steps
 from ..errors import Closed, LockLost, Unavailable
 
 logger = logging.getLogger("lockd")
 
 RESIGNING = "the client is resigning, because the leader has not checked since its loss"
+
+
+def timeout_or_default(engine: Engine, timeout: float | None) -> float:
+    """Returns the seconds to wait for a response."""
+    return engine.options.timeout if timeout is None else to_milliseconds("timeout", timeout) / 1000
 
 
 def wait_for(engine: Engine, promise: Promise, timeout: float) -> Steps[None]:

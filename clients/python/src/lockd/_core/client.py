@@ -17,8 +17,7 @@ from .._protocol.engine import Engine
 from .._protocol.lease import MARGIN_MIN
 from .._protocol.options import EngineOptions, SessionOptions
 from .._protocol.process import ProcessEngine
-from .._protocol.spec import YEAR, Part, Spec, Terms, check_text, to_milliseconds
-from .._protocol.ticket import parse_ticket
+from .._protocol.spec import PERMITS_MAX, YEAR, Part, Spec, Terms, check_text, to_milliseconds
 from .._records import Report
 from ..errors import Invalid
 from .calls import refuse_pickling
@@ -31,7 +30,6 @@ Hook = Callable[[Report], object]
 _TTL_MIN = 0.5
 _TTL_MAX = 86400
 _LABEL_SIZE_MAX = 128
-_PERMITS_MAX = 2**32 - 1  # a node counts them in 32 bits
 _NOTE_SIZE_MAX = 1024  # the node truncates it further
 _NO_TERMS = Terms()
 
@@ -178,8 +176,8 @@ class BaseClient:
         )
 
     def _semaphore_spec(self, name: str, limit: int, permits: int, terms: Terms) -> Spec:
-        if not 0 < index(limit) <= _PERMITS_MAX:
-            raise Invalid(f"limit must be 1 to {_PERMITS_MAX}: for more, count in larger units")
+        if not 0 < index(limit) <= PERMITS_MAX:
+            raise Invalid(f"limit must be 1 to {PERMITS_MAX}: for more, count in larger units")
         if not 0 < index(permits) <= index(limit):
             raise Invalid(f"permits must be at least 1, and at most the limit of {limit}")
         return Spec([Part(name, "permits", index(permits), index(limit))], terms)
@@ -187,10 +185,6 @@ class BaseClient:
     def _election_spec(self, name: str, candidate: str) -> Spec:
         terms = Terms(candidate=check_text("candidate", candidate, _LABEL_SIZE_MAX))
         return Spec([Part(name)], terms)
-
-    def _resume_spec(self, ticket: str | bytes, who: str | None, why: str | None) -> Spec:
-        key, name = parse_ticket(ticket)
-        return Spec([Part(name)], self._terms(None, None, who, why), hold_key=key)
 
     def _combined_spec(self, locks: Iterable[str | Handle[Any]], terms: Terms) -> Spec:
         if isinstance(locks, str):

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from .._native import green_library, in_green_hub
 from .._protocol.engine import SLEEP_MAX, Engine
+from .._protocol.finishes import UNCONFIRMED_AT_CLOSE, stays_held
 from .._waiting import Steps
+from ..errors import Unavailable
 from .calls import logger, wait_for
 from .owner import current_owner, enclosing_blocks
 
@@ -31,3 +33,7 @@ def close(engine: Engine, *, blocks_thread: bool) -> Steps[None]:
         )
         return
     yield from wait_for(engine, engine.stopped, engine.options.timeout + SLEEP_MAX)
+    # fault:python-close-hides-unfreed-lock engine.unfreed -> False
+    if engine.unfreed:
+        names, engine.unfreed = engine.unfreed, []
+        raise Unavailable(stays_held(names, UNCONFIRMED_AT_CLOSE))

@@ -11,12 +11,13 @@ from typing import NoReturn
 from .._native import now, on_own_thread
 from .._protocol.detaches import REENTERED, UNKNOWN_DETACH
 from .._protocol.engine import SLEEP_MAX, Engine
+from .._protocol.finishes import stays_held
 from .._protocol.lease import MARGIN_MIN, Hold, Stretch, Wanted
 from .._protocol.notices import log_notices
 from .._protocol.promise import Promise
-from .._protocol.requests import Acquire, Detach, Extend, Release, Store, Watch
+from .._protocol.requests import Acquire, Detach, Extend, Finish, Release, Store, Watch
 from .._protocol.spec import to_milliseconds
-from .._protocol.ticket import format_ticket, new_key
+from .._protocol.ticket import new_ticket, resumed_ticket
 from .._waiting import Steps
 from ..errors import Ambiguous, Closed, Error, Invalid, LockLost, NotHeld, Unavailable
 from .calls import (
@@ -27,6 +28,7 @@ from .calls import (
     logger,
     refuse_pickling,
     stretches_of,
+    timeout_or_default,
     wait_for,
     wait_inside,
     wait_or_detach,
@@ -55,6 +57,7 @@ class BaseGrant:
         self._release_began = False  # even if the grant was lost by then
         self._loss_at_release: Error | None = None
         self._has_left = False  # other entries kept the hold after its release
+        self._is_parked = False  # its release has left its locks taken for their ticket
         self._unconfirmed: Release | None = None  # until a caller has waited for it
         self._confirm_by = inf  # the end of that wait, if a lease limits it
         self._outcome: bool | Error = True  # of its release
@@ -194,27 +197,36 @@ class BaseGrant:
             raise
 
     def _detach(self, max_hold: float, timeout: float | None) -> Steps[str]:
-        """After any exception but a refusal, neither the grant nor a new detached hold remains."""
-        hold, engine = self._hold, self._engine
+        wait = timeout_or_default(self._engine, timeout)
+        return self._run_detach(self._new_detach(max_hold, is_handoff=False), wait)
+
+    def _new_detach(self, max_hold: float, *, is_handoff: bool) -> Detach:
+        spec = self._spec
         max_hold_ms = to_milliseconds("max_hold", max_hold)
-        wait = engine.options.timeout
-        if timeout is not None:
-            wait = to_milliseconds("timeout", timeout) / 1000
         self._check_held()
-        if obstacle := _detach_obstacle(hold):
-            raise Invalid(f"cannot detach {self._spec.name!r}: {obstacle}")
-        key = new_key()
-        ticket = format_ticket(key, self._spec.name)
-        request = Detach(hold, key, max_hold_ms)
+        if obstacle := _detach_obstacle(self._hold):
+            raise Invalid(f"cannot detach {spec.name!r}: {obstacle}")
+        # fault:python-handoff-replaces-key is_handoff -> False
+        is_next_stage = is_handoff and spec.is_resume
+        ticket = resumed_ticket(spec).next_stage() if is_next_stage else new_ticket(spec)
+        return Detach(self._hold, ticket, max_hold_ms)
+
+    def _run_detach(self, request: Detach, timeout: float) -> Steps[str]:
+        """After any exception but a refusal, neither the grant nor a new ticket remains."""
+        hold, engine = self._hold, self._engine
+        ticket = request.ticket.encode()
         try:
-            yield from _send_detach(engine, request, wait)
+            yield from _send_detach(engine, request, timeout)
             try:
                 del request.undecided[0]
-            except IndexError:  # only a close withdraws a detach that has succeeded
-                raise Closed("the client was closed") from None
+            except IndexError:  # a close or a release has withdrawn it after its success
+                if engine.closed:
+                    raise Closed("the client was closed") from None
+                raise NotHeld(f"{self._spec.name!r} was released during its detach") from None
         except BaseException as error:
             if not request.is_refused:
-                if hold.error is None and (hold.is_detached or not hold.released):
+                is_unknown = hold.is_detached or not hold.released
+                if hold.error is None and is_unknown and not isinstance(error, NotHeld):
                     hold.error = LockLost(UNKNOWN_DETACH)
                 engine.withdraw_detach(request)
             if isinstance(error, LockLost):
@@ -226,7 +238,7 @@ class BaseGrant:
     def _unfinished_by(self) -> Error | None:
         """Returns why a resumed block that has not raised is no success, if it was told to stop.
 
-        It might have stopped early, and freeing its detached hold would drop the job.
+        It might have stopped early, and ending its ticket would drop the job.
         """
         if self._spec.is_resume and not self._release_began:
             try:
@@ -260,7 +272,7 @@ class BaseGrant:
 
         They wait for its confirmation until the deadline, or by default for the client's timeout.
         Inside other work they give up earlier. They then log that at `level`, and return False.
-        With `frees`, a valid grant also ends the detached hold that it has resumed.
+        With `frees`, a valid grant also ends the ticket that it has resumed.
         """
         if self._spec.job is not None:  # its slot would be due again while the function runs
             raise Ambiguous(
@@ -284,7 +296,16 @@ class BaseGrant:
         # Only a response can tell an outage from a pause of this process, in which the session
         # expired. So the plain release of an interrupted grant waits for one.
         is_late = isinstance(loss, LockLost) and not self._block_stretch and loss is not hold.error
-        if is_late:
+        finish = None
+        if self._spec.is_resume and not _has_passed_ticket(hold):
+            is_success = loss is None and (was_valid or hold.is_detached) and hold.is_delivered
+            finish = Finish(resumed_ticket(self._spec)) if frees and is_success else None
+            self._is_parked = finish is None
+        # fault:python-parking-release-succeeds self._is_parked -> False
+        if self._is_parked and frees and loss:
+            is_late = False
+            self._outcome = type(self._loss(loss))(stays_held([self._spec.name], loss))
+        elif is_late:
             self._confirm_by = now() + hold.lease.ttl_ms / 1000
         elif isinstance(loss, LockLost):
             self._outcome = self._loss(loss)
@@ -294,8 +315,7 @@ class BaseGrant:
         if not self._has_left:
             request = Release(hold)
             request.valid_until = valid_until
-            if frees and self._spec.is_resume:
-                request.frees = was_valid and loss is None and hold.is_delivered
+            request.finish = finish
             if is_late:
                 request.is_background = False
             elif not was_valid:
@@ -316,16 +336,39 @@ class BaseGrant:
         engine = self._engine
         request = self._unconfirmed
         # A close releases a valid grant, but does not show that an interrupted one was kept.
-        if request is not None and (request.was_lost or not engine.stopped.done):
-            timeout = engine.options.timeout if deadline is None else deadline - now()
-            timeout = min(timeout, self._confirm_by - now())
-            is_done = yield from wait_or_detach(engine, request, request, timeout)
+        if request is not None and request.finish:
+            yield from self._confirm_finish(request, request.finish, deadline, level)
+        elif request is not None and (request.was_lost or not engine.stopped.done):
+            is_done = yield from wait_or_detach(engine, request, request, self._time_left(deadline))
             if self._outcome is True:
                 self._outcome = self._outcome_of(request, level, is_done=is_done)
             self._unconfirmed = None
         if isinstance(self._outcome, Error):
             raise copy.copy(self._outcome)  # a traceback would keep the grant in a cycle
-        return self._outcome
+        return self._outcome and not self._is_parked
+
+    def _time_left(self, deadline: float | None) -> float:
+        timeout = self._engine.options.timeout if deadline is None else deadline - now()
+        return min(timeout, self._confirm_by - now())
+
+    def _confirm_finish(
+        self, request: Release, finish: Finish, deadline: float | None, level: int | None
+    ) -> Steps[None]:
+        """Waits until a resumed grant's locks are free, which can take another session."""
+        engine, name = self._engine, self._spec.name
+        timeout = 0 if engine.stopped.done else self._time_left(deadline)
+        is_done = yield from wait_or_detach(engine, request, finish, timeout)
+        self._unconfirmed = None
+        if is_done and request.error and request.is_revoked:
+            self._outcome = self._outcome_of(request, level, is_done=True)
+        elif finish.done:
+            self._outcome = finish.error or True
+        elif engine.stopped.done:
+            self._outcome = Closed(stays_held([name], "the client was closed"))
+        else:
+            outage = (finish if is_done else request).explain(engine.failover.describe())
+            logger.log(level or logging.WARNING, _UNCONFIRMED, name, outage)
+            self._outcome = False
 
     def _outcome_of(self, request: Release, level: int | None, *, is_done: bool) -> bool | Error:
         name = self._spec.name
@@ -360,6 +403,12 @@ def _send_detach(engine: Engine, request: Detach, timeout: float) -> Steps[None]
         raise
 
 
+def _has_passed_ticket(hold: Hold) -> bool:
+    """Returns whether a grant has ended with a detach whose caller has the ticket."""
+    detach = hold.detach
+    return isinstance(detach, Detach) and detach.is_delivered
+
+
 def _detach_obstacle(hold: Hold) -> str:
     """Returns why a grant cannot be detached and what to change, or nothing if it can."""
     spec = hold.spec
@@ -367,10 +416,6 @@ def _detach_obstacle(hold: Hold) -> str:
         return "a job releases its own lock: take another with client.lock, and detach that"
     if spec.terms.candidate:
         return "a leader's term belongs to its candidate: use client.lock"
-    if len(spec.parts) > 1:
-        return "a ticket is for one lock: acquire and detach each by itself"
-    if not spec.is_exclusive:
-        return "a ticket is for an exclusive lock, not a read lock or permits: use client.lock"
     if spec.terms.min_hold_ms:
         return "it has a min hold: acquire it without min_hold"
     return REENTERED if len(hold.entries or ()) > 1 else ""

@@ -26,6 +26,11 @@ CLUSTER_ID = "fake"
 
 _NOT_HELD = Message(status="not_held", error="the grant has ended")
 _DEADLOCK = Message(status="deadlock", error="deadlock: the acquire would wait forever")
+_WORKER_DEADLOCK = Message(
+    status="deadlock",
+    error=f"{_DEADLOCK['error']}. If this worker fails, its lock stays held for its ticket, so a "
+    "retry can meet the same cycle: discard the ticket, or detach all of these locks as one",
+)
 
 
 def _time() -> int:
@@ -111,6 +116,8 @@ class Node:
             return Message(status="ok", last_event=0)
         if op == "report":
             return self._report(line["name"], int(line["token"]), line["end"])
+        if op == "finish":
+            return detached.finish(self.table, line)
         if "grant" in line:
             entry = self.table.grants.get(line["grant"])
             if entry is None or entry.session is not session:
@@ -135,11 +142,11 @@ class Node:
             entry.is_watched = True
         elif op == "release" and line.get("void"):
             self._void(entry)
+        elif op == "release" and line.get("frees"):
+            self.table.remove(entry)
         elif op == "release":
             if "end" in line:
                 self._end_run(entry, line["end"])
-            if line.get("frees"):
-                detached.free_host(self.table, entry)
             self._release(entry)
         return Message(status="ok")
 
@@ -163,7 +170,7 @@ class Node:
         if len(set(names)) < len(names) or any("\0" in name for name in names):
             return Message(status="invalid", error="names must be distinct, and contain no NUL")
         if line.get("resume"):
-            return detached.resume(self.table, entry, line["hold_key"], _time()) or _granted(entry)
+            return detached.resume(self.table, entry, line, _time()) or _granted(entry)
         if "job" in line and (refusal := self._tick(entry, line["job"])):
             return refusal
         if self.table.conflicts(entry):
@@ -178,9 +185,22 @@ class Node:
             is_stuck = self.table.is_in_own_lock(entry) and self.table.would_deadlock(entry)
             return _DEADLOCK.copy() if is_stuck else blocked("busy", self.table, entry, _time())
         if entry.within and self.table.would_deadlock(entry) and not self.table.let_pass(entry):
-            return _DEADLOCK.copy()
+            if not self.table.is_within_resumed(entry, _time()):
+                return _DEADLOCK.copy()
+            if not self._reject_victims(entry):
+                return _WORKER_DEADLOCK.copy()
         self.table.queue.append(entry)
         return Message(status="queued")
+
+    def _reject_victims(self, entry: Entry) -> bool:
+        """Spares a worker, whose failure would free nothing. Returns whether that is possible."""
+        victims = self.table.victims(entry, _time())
+        for victim in victims:
+            self.table.queue.remove(victim)
+            event = _DEADLOCK.copy()
+            event["event"], event["id"] = "done", victim.request_id
+            _notify(victim, event)
+        return bool(victims)
 
     def _tick(self, entry: Entry, terms: Line) -> Message | None:
         """Makes an acquire a job's, and returns its result if it must not take its locks."""
@@ -207,7 +227,7 @@ class Node:
             self.jobs[entry.job].end(entry.tokens[0], end)
 
     def _void(self, entry: Entry) -> None:
-        self.table.remove(entry)
+        detached.end(self.table, entry, _time())
         if entry.job:
             del self.jobs[entry.job].runs[entry]
 
@@ -229,11 +249,14 @@ class Node:
             entry.session = None
             entry.ends_at = kept_until
         else:
-            self.table.remove(entry)
+            detached.end(self.table, entry, _time())
 
     def _lose(self, entry: Entry, status: str, reason: str) -> None:
         self._end_run(entry, End(result="forced" if status == "forced" else "lost"))
-        self.table.remove(entry)
+        if status == "forced":
+            self.table.remove(entry)
+        else:
+            detached.end(self.table, entry, _time())
         _notify(entry, Message(event="lost", grant=entry.grant, status=status, error=reason))
 
     def _store(self, entry: Entry, name: str, value_base64: str) -> Message:

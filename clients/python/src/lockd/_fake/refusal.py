@@ -11,10 +11,10 @@ def blocked(status: str, table: Table, entry: Entry, time: int) -> Message:
     for part in entry.parts:
         holders, waiters = table.holders(part.name), table.waiters(part.name)
         if not fits(part, holders):
-            other = next(holder for holder in holders if holder is not entry.host)
+            other = holders[0]
             blocker = _blocker(part.name, other, "holder", time - other.granted_at)
             blocker["why"] = other.why
-            if other.hold_key:
+            if other.is_parked:
                 blocker["left_ms"] = int(other.ends_at - time)
         elif waiters and (other := waiters[0]) is not entry:
             writes = part.mode == "shared" and other.part(part.name).mode == "exclusive"

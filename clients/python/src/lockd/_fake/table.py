@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from dataclasses import dataclass, field
 from math import inf
 
@@ -10,11 +10,23 @@ from .._protocol.messages import Message
 from .._protocol.spec import Part
 
 
+@dataclass(frozen=True)
+class TicketRecord:
+    """What the node knows of a parked or resumed grant's ticket."""
+
+    key: str
+    stage: int  # the lowest that is still valid
+    who: str  # of the parked grant, like `why`
+    why: str
+    deadline: int
+    is_finished: bool = False  # any end of the resumed grant frees its locks
+
+
 @dataclass(eq=False)
 class Entry:
     """An acquire, first as a waiter and then as a grant. Times are in milliseconds."""
 
-    session: Callable[[Message], None] | None  # None once only a min hold or a run remains
+    session: Callable[[Message], None] | None  # None for a min hold, a run or a parked grant
     request_id: int
     parts: list[Part]
     owner: str = ""
@@ -36,9 +48,17 @@ class Entry:
     job: str = ""
     slot_ms: int = 0  # Unix time; 0 unless the job has a schedule
     is_forced: bool = False
-    hold_key: str = ""  # it is a detached hold, which has no session
-    detached_by: object = None  # that session, which can abandon it
-    host: Entry | None = None  # the detached hold that it has resumed
+    ticket: TicketRecord | None = None  # it is parked or resumed
+    detached_by: object = None  # the session whose abandon frees this parked grant
+
+    @property
+    def is_parked(self) -> bool:
+        return self.ticket is not None and self.session is None
+
+    def stays_detached(self, time: int) -> bool:
+        """Returns whether it is resumed, and is parked again if its worker fails."""
+        ticket = self.ticket
+        return bool(ticket and self.session and not ticket.is_finished and ticket.deadline > time)
 
     def part(self, name: str) -> Part:
         return next(part for part in self.parts if part.name == name)
@@ -134,9 +154,24 @@ class Table:
                 waiter.passes = False
         return False
 
-    def would_deadlock(self, entry: Entry) -> bool:
+    def is_within_resumed(self, entry: Entry, time: int) -> bool:
+        """Returns whether an acquire is nested in a grant that its failure would not free."""
+        return any(self.grants[g].stays_detached(time) for g in entry.within if g in self.grants)
+
+    def victims(self, entry: Entry, time: int) -> list[Entry]:
+        """Returns waiters whose failure prevents an acquire's deadlock and frees locks, if any."""
+        victims = [w for w in self.queue if w.within and not self.is_within_resumed(w, time)]
+        if self.would_deadlock(entry, victims):
+            return []
+        for waiter in victims.copy():  # the oldest are spared first
+            others = [other for other in victims if other is not waiter]
+            if not self.would_deadlock(entry, others):
+                victims = others
+        return victims
+
+    def would_deadlock(self, entry: Entry, without: Container[Entry] = ()) -> bool:
         """Returns whether an acquire would still wait after all that can finish have finished."""
-        waiting = [*self.queue, entry]
+        waiting = [*(waiter for waiter in self.queue if waiter not in without), entry]
         while entry in waiting:
             pinned = {grant for waiter in waiting for grant in waiter.within}
             kept = [self.grants[grant] for grant in pinned if grant in self.grants]

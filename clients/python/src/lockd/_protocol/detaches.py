@@ -11,26 +11,32 @@ Safety:
 from __future__ import annotations
 
 from ..errors import Error, Invalid, NotHeld, Unavailable
-from .requests import Abandon, Detach, FreeStranded, Request
+from .finishes import Finishes
+from .requests import Abandon, Detach
 from .window import Window
 
 REENTERED = "it has been re-entered: detach it once the inner acquires have been released"
 UNKNOWN_DETACH = "its detach did not return a ticket, so the client has given the grant up"
 
 
-def undone_by(request: Request) -> Detach | None:
-    """Returns the detach whose hold a request is to end, if any."""
-    if isinstance(request, Abandon) and isinstance(request.target, Detach):
-        return request.target
-    return request.detach if isinstance(request, FreeStranded) else None
+def take_from_caller(request: Detach, error: Error) -> bool:
+    """Fails a detach, even after a success. Returns False if its outcome was already decided."""
+    try:
+        del request.undecided[0]
+    except IndexError:
+        return False
+    request.error = error
+    request.settle()
+    return True
 
 
 class Detaches:
     """Only the engine's thread calls its methods."""
 
-    def __init__(self, window: Window) -> None:
+    def __init__(self, window: Window, finishes: Finishes) -> None:
         self.pending: dict[Detach, None] = {}  # neither refused, delivered nor withdrawn
         self._window = window
+        self._finishes = finishes
 
     def add(self, request: Detach) -> None:
         hold = request.hold
@@ -71,15 +77,16 @@ class Detaches:
         """Abandons a detach and returns True, unless its ticket was delivered or it has ended."""
         if request not in self.pending:
             return False
-        try:
-            del request.undecided[0]
-        except IndexError:  # its caller has just taken the ticket
+        if not take_from_caller(request, error):
             return False
         del self.pending[request]
-        request.error = error  # even after a success
-        request.settle()
         if request.id:
             self._window.unanswered.pop(request.id, None)
+            abandon = Abandon(request)
+            # fault:python-detach-outlives-session request.finish_to_undo() -> None
+            abandon.finish = request.finish_to_undo()
+            if abandon.finish:
+                self._finishes.follow(abandon.finish)
             # fault:python-unknown-detach-stays self._window.backlog.appendleft -> id
-            self._window.backlog.appendleft(Abandon(request))
+            self._window.backlog.appendleft(abandon)
         return True

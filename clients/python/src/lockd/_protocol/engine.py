@@ -26,6 +26,7 @@ from ..errors import Closed, Error, LockLost, Unavailable
 from .campaigns import candidate_of
 from .connection import Connection, Role
 from .connector import Connector
+from .finishes import UNCONFIRMED_AT_CLOSE, Finishes, stays_held
 from .lease import Hold
 from .messages import Message
 from .notices import Notice, add_notice, log_soon
@@ -33,7 +34,7 @@ from .options import EngineOptions
 from .promise import Promise
 from .relay import Relay
 from .releases import PENDING_MAX, PendingReleases, is_forked_worker
-from .requests import Acquire, Detach, Release, Request
+from .requests import Acquire, Detach, Finish, Release, Request
 from .retries import Retries
 from .running import RunningWork
 from .search import Rank
@@ -44,6 +45,7 @@ from .tries import Tries, advance_tries
 SLEEP_MAX = 1.0
 """Every wait is split into steps of this many seconds, because timers stop in system sleep."""
 
+_CLOSE_RESERVE = 1.0  # seconds of a close's wait in which no finish starts another attempt
 _NOTICES_MAX = 10
 _WAKEUP_READ_SIZE = 4096
 _WAKER_WAIT_MAX = 0.002  # seconds
@@ -64,6 +66,8 @@ class Engine:
         self.is_exiting = False  # so that end does not wait for work
         self.work = RunningWork()
         self.unreferenced = False  # the application has dropped the client
+        self.handoffs: set[object] = set()  # each might have to finish its ticket
+        self.unfreed: list[str] = []  # once it has stopped, the locks whose finish is unconfirmed
         self.has_connected = False
         self.on_open: WeakMethod[Callable[[str], None]] | None = None  # gets a session's cluster
         self.stopped = Promise()
@@ -80,7 +84,8 @@ class Engine:
         self._connector = Connector(options.dialer, options.session.ttl, cluster, log)
         self.failover = self._connector.failover
         self.fleet = self._connector.fleet
-        self._session = Session(options.session, partial(log_soon, self.notices))
+        self._finishes = Finishes(partial(log_soon, self.notices))
+        self._session = Session(options.session, self._finishes, partial(log_soon, self.notices))
         self._releases = PendingReleases(self.notices)
         self._retries = Retries(partial(log_soon, self.notices))
         self._tries: list[Tries] = []
@@ -94,6 +99,22 @@ class Engine:
     @property
     def is_running(self) -> bool:
         return self._started.locked() and not self.stopped.done
+
+    @property
+    def stop_at(self) -> float:
+        """When it stops at the latest, or inf until its session's end has begun."""
+        return self._stop_at
+
+    @property
+    def finish_timeout(self) -> float:
+        """The seconds for which a close, an exit or a failed handoff waits for a finish."""
+        return min(self.options.session.ttl, self.options.timeout)
+
+    def unfinished(self) -> list[Finish]:
+        """Returns the finishes that the cluster has not confirmed."""
+        submitted = [item for item in self._inbox.copy() if isinstance(item, Request)]
+        finishes = [item if isinstance(item, Finish) else item.finish for item in submitted]
+        return [finish for finish in (*finishes, *self._finishes.pending.copy()) if finish]
 
     def holds(self, spec: Spec) -> list[Hold]:
         """Returns the valid or retained grants that callers have acquired with an equal spec."""
@@ -133,6 +154,10 @@ class Engine:
     def detach(self, release: Release) -> None:
         """Makes a submitted release a background release, once its caller has stopped waiting."""
         self._post(partial(self._releases.add, release))
+
+    def leave(self, finish: Finish) -> None:
+        """Lets a finish continue in the background, once its caller has stopped waiting."""
+        self._post(partial(self._finishes.leave, finish))
 
     def withdraw(self, acquire: Acquire) -> None:
         """Undoes an acquire, even one that has been granted or was never submitted."""
@@ -231,6 +256,7 @@ class Engine:
         self._connector.search.stop()
         self.failover.dialer.close()
         self._close_wakeup()
+        self._report_unfreed()
         self.stopped.settle()
         self._drain_inbox()
         self._give_up(Closed("the client was closed"))
@@ -239,6 +265,19 @@ class Engine:
         for tries in self._tries:
             tries.fail(Closed("the client was closed"))
         self.relay.run()
+
+    def _report_unfreed(self) -> None:
+        finishes = self._finishes.take_all()
+        if not finishes:
+            return
+        self.unfreed = list(dict.fromkeys(finish.ticket.name for finish in finishes))
+        notice = Notice(logging.ERROR, stays_held(self.unfreed, UNCONFIRMED_AT_CLOSE))
+        if self.is_exiting or self.stopped.waiters:  # a helper thread might not outlive the caller
+            self.notices.append(notice)
+        else:
+            log_soon(self.notices, [notice])
+        for finish in finishes:
+            finish.fail(Closed(stays_held([finish.ticket.name], UNCONFIRMED_AT_CLOSE)))
 
     def _drain_inbox(self) -> None:
         while self._inbox:
@@ -257,18 +296,21 @@ class Engine:
                 self._submit(request)
         if self._tries:
             self._tries = advance_tries(self._tries, self._session)
-        is_unused = self.unreferenced and not (
-            self._session.holds or self._session.detaches.pending
-        )
-        if is_unused and not self.closed:
+        if self.unreferenced and not self.closed and self._is_idle():
             self.close(self.options.timeout)
         self._session.retention.is_closing = self.closed
         if self._close_timeout is not None and self.work.needs_wake:
             self.work.wake()
         # fault:python-close-releases-under-work not self.work -> True
         if self._close_timeout is not None and not self.work and not self._inbox:
-            self._shut_down(self._close_timeout)
+            self._shut_down(self._close_timeout, awaits_finishes=True)
             self._close_timeout = None
+
+    def _is_idle(self) -> bool:
+        """Reads `handoffs` first, because a handoff submits its finish before it ends."""
+        if self.handoffs or self._inbox or self._finishes.pending:
+            return False
+        return not (self._session.holds or self._session.detaches.pending)
 
     def _submit(self, request: Request) -> None:
         self._session.submit(request)
@@ -371,7 +413,7 @@ class Engine:
 
     def _must_close(self) -> bool:
         """Returns whether the cluster must be told something before the engine stops."""
-        return bool(self._session.id) or self._session.window.has_results
+        return bool(self._session.id or self._finishes.pending) or self._session.window.has_results
 
     def _disconnect(self, error: Error) -> None:
         self._connector.disconnect(error)
@@ -406,6 +448,8 @@ class Engine:
                 self._session.submit(request)
             else:
                 request.fail(error)
+        if not spares_waits:
+            self._finishes.refuse_all(error)
         if self._stop_at < inf:
             self._shut_down(0)
 
@@ -422,7 +466,9 @@ class Engine:
 
     def _end_session(self, loss: Error) -> list[Request]:
         unfinished = self._session.end(loss)
-        self._session = Session(self.options.session, partial(log_soon, self.notices))
+        self._session = Session(
+            self.options.session, self._finishes, partial(log_soon, self.notices)
+        )
         self._connector.close_connection()
         self.failover.start_over()
         return unfinished
@@ -437,12 +483,20 @@ class Engine:
     def _exit(self, timeout: float, exiting: ThreadRef) -> None:
         """Daemon threads and later exit handlers continue until the process ends."""
         threads = {hold.thread() for hold in self._session.holds.values() if hold.thread}
-        self._shut_down(timeout, keeps_locks=bool(self.work or threads - {None, exiting()}))
+        keeps_locks = bool(self.work or threads - {None, exiting()})
+        self._shut_down(timeout, keeps_locks=keeps_locks, awaits_finishes=True)
 
-    def _shut_down(self, timeout: float, *, keeps_locks: bool = False) -> None:
+    def _shut_down(
+        self, timeout: float, *, keeps_locks: bool = False, awaits_finishes: bool = False
+    ) -> None:
         self.is_ending = True
         if self._session.closing is None:
             self._session.close(keeps_locks=keeps_locks)
+        if awaits_finishes and self._finishes.pending:
+            limit = self.finish_timeout
+            # fault:python-exit-ignores-finish limit -> 0
+            timeout = max(limit, timeout if self._session.window.has_results else 0)
+            self._finishes.last_attempt_at = now() + max(limit - _CLOSE_RESERVE, limit / 2)
         if not self._must_close() and self._connector.connection is None:
             timeout = 0
         self._stop_at = min(self._stop_at, now() + timeout)

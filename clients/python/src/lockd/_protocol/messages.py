@@ -106,6 +106,7 @@ class Message(TypedDict, total=False):
     grant: str
     tokens: list[str]
     count: int
+    keeps_ticket: bool
     lock: LockView
     tick: Tick
     blocked_by: Blocker

@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 import atexit
+import logging
 import os
 import threading
 import weakref
-from functools import partial
+from functools import cache, partial
+from math import inf
 
-from .._native import allows_daemon_threads, await_native_calls
+from .._native import allows_daemon_threads, await_native_calls, now
 from .._waiting import ThreadWaiter
 from .bridge import end_bridges, own_bridges
 from .declarer import Declarer
 from .engine import Engine
-from .notices import log_notices
+from .finishes import stays_held
+from .notices import Notice, log_notices
 from .options import EngineOptions
+from .releases import is_forked_worker
 from .spec import JobTerms
 
 _EXIT_TIMEOUT = 1.0
@@ -70,6 +74,8 @@ def spare_engine(engine: Engine) -> Engine:
 def _new_engine(options: EngineOptions, cluster: str) -> Engine:
     engine = Engine(options, cluster)
     _engines.add(engine)
+    if is_forked_worker():
+        _await_finishes_with_worker(os.getpid())
     return engine
 
 
@@ -88,9 +94,31 @@ def _close_all() -> None:
     spares = [declarer.engine for declarer in list(_declarers)]
     for engine in [e for e in running if e not in spares]:  # a declaration never delays the exit
         ThreadWaiter(engine.relay).wait(engine.stopped, 2 * _EXIT_TIMEOUT)
-        if engine.options.background_release:  # no later call can log a failed one
+        if (left := engine.stop_at - now()) < inf:  # it waits longer for a finish
+            ThreadWaiter(engine.relay).wait(engine.stopped, max(left + _EXIT_TIMEOUT, 0))
+        if engine.options.background_release or engine.unfreed:  # no later call can log a failure
             log_notices(engine.notices)
     end_bridges(bridges)
+
+
+@cache  # once per process
+def _await_finishes_with_worker(_pid: int) -> None:
+    """A forked worker of multiprocessing runs its finalizers, but no exit handlers."""
+    from multiprocessing.util import Finalize  # only a worker has loaded it
+
+    Finalize(None, _await_finishes, exitpriority=0)
+
+
+def _await_finishes() -> None:
+    """Closes no engine, because the worker's threads might still use their locks."""
+    start = now()
+    for engine in [e for e in list(_engines) if e.pid == os.getpid() and e.is_running]:
+        for finish in engine.unfinished():
+            ThreadWaiter(engine.relay).wait(finish, max(start + engine.finish_timeout - now(), 0))
+        if names := [finish.ticket.name for finish in engine.unfinished()]:
+            cause = "the process ended before a node confirmed that it is free"
+            engine.notices.append(Notice(logging.ERROR, stays_held(names, cause)))
+            log_notices(engine.notices)
 
 
 def _after_fork() -> None:

@@ -104,7 +104,8 @@ class PendingReleases:
         """Names each revoked lock. A session's end gets one line."""
         groups: dict[tuple[bool, str, object], list[Hold]] = {}
         for release in releases:
-            if not release.was_lost and (release.error or not release.response):
+            is_unconfirmed = not (release.response or release.finish)  # a finish continues
+            if not release.was_lost and (release.error or is_unconfirmed):
                 reason = str(release.error or "the session ended before a node confirmed it")
                 own_line = release if release.response else None
                 groups.setdefault((release.is_background, reason, own_line), []).append(

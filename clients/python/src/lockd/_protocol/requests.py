@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 from base64 import b64encode
 from collections.abc import Sequence
 from math import ceil, inf
@@ -13,7 +14,8 @@ from ..errors import Error, HoldEnded, LockLost, NotHeld
 from .lease import Hold
 from .messages import End, Message, error_for
 from .promise import Promise
-from .spec import JobTerms, Part, Spec, Terms
+from .spec import JobTerms, Spec, Terms
+from .ticket import Ticket
 
 WITHIN_MAX = 64
 """A node accepts this many grants in which an acquire is nested."""
@@ -24,7 +26,16 @@ _REFUSALS = frozenset(("forbidden", "invalid", "kind_conflict", "level", "limit"
 class Request(Promise):
     """Once it is done, `error` is set unless it succeeded."""
 
-    __slots__ = ("error", "id", "line", "refused_for", "refused_since", "response", "sent")
+    __slots__ = (
+        "error",
+        "finish",
+        "id",
+        "line",
+        "refused_for",
+        "refused_since",
+        "response",
+        "sent",
+    )
     op: ClassVar[str]
 
     def __init__(self) -> None:
@@ -36,6 +47,7 @@ class Request(Promise):
         self.error: Error | None = None
         self.refused_for = ""  # why the last response was `retry`, if it was
         self.refused_since = inf
+        self.finish: Finish | None = None  # for which it is an attempt
 
     def explain(self, outage: str) -> str:
         """Adds the reason of its last refusal to the description of an outage."""
@@ -92,8 +104,8 @@ class Acquire(Request):
         """Returns the exception for a result that is an error."""
         if self.spec.is_resume and result["status"] == "not_held":
             return HoldEnded(
-                f"the hold on {self.spec.name!r} has ended: it was freed, revoked or detached "
-                "again, or its max hold expired. That does not prove that the work was done"
+                f"the hold on {self.spec.name!r} has ended: it was freed, discarded, revoked or "
+                "passed on, or its max hold expired. That does not prove that the work was done"
             )
         text = f"{self.spec.name!r}: {result['error']}"
         if self.chain and result["status"] == "deadlock":
@@ -181,9 +193,10 @@ class Declare(Request):
 
 
 class Release(HoldRequest):
+    """With a `finish`, it also ends the ticket that its grant has resumed."""
+
     __slots__ = (
         "follows_detach",
-        "frees",
         "is_background",
         "is_revoked",
         "report",
@@ -196,7 +209,6 @@ class Release(HoldRequest):
     def __init__(self, hold: Hold, report: RunReport | None = None) -> None:
         super().__init__(hold)
         self.report = report
-        self.frees = False  # it also ends the detached hold that its grant has resumed
         self.follows_detach = False  # a withdrawn one, which might have ended its grant
         self.is_background = False  # its caller does not wait for it
         self.valid_until = inf  # its grant's deadline when its block or job ended
@@ -233,7 +245,7 @@ class Release(HoldRequest):
             return super().fields() + self.report.end
         if self.void:
             return super().fields() + ',"void":true'
-        if self.frees:
+        if self.finish:
             return super().fields() + ',"frees":true'
         return super().fields()
 
@@ -245,20 +257,34 @@ class Detach(HoldRequest):
     signal handler a turn.
     """
 
-    __slots__ = ("_terms", "copies", "is_refused", "key", "undecided")
+    __slots__ = ("_max_hold_ms", "copies", "is_refused", "ticket", "undecided")
     op = "detach"
 
-    def __init__(self, hold: Hold, key: str, max_hold_ms: int) -> None:
+    def __init__(self, hold: Hold, ticket: Ticket, max_hold_ms: int) -> None:
         super().__init__(hold)
-        name = json.dumps(hold.spec.name)
-        self._terms = f',"name":{name},"hold_key":"{key}","max_hold_ms":{max_hold_ms}'
-        self.key = key
+        self._max_hold_ms = max_hold_ms
+        self.ticket = ticket
         self.copies = 0  # how often it was written
         self.is_refused = False  # so it has changed nothing, and never will
         self.undecided = [None]
 
+    @property
+    def is_delivered(self) -> bool:
+        """Whether its caller has taken the ticket."""
+        return not self.undecided and self.error is None
+
+    @property
+    def keeps_ticket(self) -> bool:
+        """Whether the ticket that its grant had resumed is still valid, after its success."""
+        return self.response.get("keeps_ticket", False)
+
+    def finish_to_undo(self) -> Finish | None:
+        """Returns what frees its locks in any session. The next stage of a job keeps them."""
+        # fault:python-unknown-handoff-frees-lock self.hold.spec.hold_key -> ""
+        return None if self.ticket.key == self.hold.spec.hold_key else Finish(self.ticket)
+
     def fields(self) -> str:
-        return super().fields() + self._terms
+        return f'{super().fields()}{self.ticket.fields()},"max_hold_ms":{self._max_hold_ms}'
 
     def is_definite(self, status: str) -> bool:
         """Returns whether a failure covers all copies. One node's refusal covers only its own."""
@@ -278,29 +304,59 @@ class Detach(HoldRequest):
             self.refuse(loss)
 
 
-class ResumeStranded(Acquire):
-    """Resumes the hold that a detach might have left without a ticket, in order to free it.
+class Finish(Request):
+    """The end of a ticket. It is not sent itself: `Finishes` makes attempts until it is done."""
 
-    Only the detach's own session could abandon it, and that has ended. No caller waits for this.
-    """
+    __slots__ = ("is_awaited", "pause", "ticket")
 
-    __slots__ = ("detach",)
-
-    def __init__(self, detach: Detach) -> None:
-        super().__init__(Spec([Part(detach.hold.spec.name)], Terms(), hold_key=detach.key), inf)
-        self.may_queue = False
-        self.detach = detach
+    def __init__(self, ticket: Ticket, *, is_awaited: bool = False) -> None:
+        super().__init__()
+        self.ticket = ticket
+        self.is_awaited = is_awaited  # a caller raises its error, so the engine does not log that
+        self.pause = 0.0  # before its latest attempt, in seconds
 
 
-class FreeStranded(Release):
-    """Follows the grant of a `ResumeStranded`."""
+class EndTicket(Request):
+    __slots__ = ("_fields",)
+    op = "finish"
 
-    __slots__ = ("detach",)
+    def __init__(self, finish: Finish) -> None:
+        super().__init__()
+        self.finish = finish
+        self._fields = finish.ticket.fields()
 
-    def __init__(self, hold: Hold, detach: Detach) -> None:
-        super().__init__(hold)
-        self.frees = True
-        self.detach = detach
+    def fields(self) -> str:
+        return self._fields
+
+
+class ResumeToFree(Request):
+    """The first half of a finish at feature level 2. Its grant never becomes a `Hold`."""
+
+    __slots__ = ("_spec",)
+    op = "acquire"
+
+    def __init__(self, finish: Finish) -> None:
+        super().__init__()
+        self.finish = finish
+        self._spec = finish.ticket.resume_spec(Terms())
+
+    def fields(self) -> str:
+        return f'{self._spec.fields},"wait_ms":0,"salt":{int.from_bytes(os.urandom(4), "big")}'
+
+
+class FreeResumed(Request):
+    """Releases the grant of a `ResumeToFree`."""
+
+    __slots__ = ("_grant",)
+    op = "release"
+
+    def __init__(self, finish: Finish, grant: str) -> None:
+        super().__init__()
+        self.finish = finish
+        self._grant = grant
+
+    def fields(self) -> str:
+        return f',"grant":"{self._grant}","frees":true'
 
 
 class Extend(HoldRequest):
@@ -374,7 +430,7 @@ class Close(Request):
             if isinstance(target, Detach):
                 return True
             return not self.is_sent or (isinstance(target, Acquire) and target.spec.leaves_trace)
-        return isinstance(request, (Release, RunReport))
+        return isinstance(request, (Release, RunReport)) or request.finish is not None
 
 
 def has_result(request: Request) -> bool:

@@ -28,7 +28,8 @@ from typing import NamedTuple
 from .._native import now
 from ..errors import Closed, Error, Invalid, LockLost, NotHeld, Unavailable, Unsupported
 from .campaigns import Campaigns
-from .detaches import UNKNOWN_DETACH, Detaches, undone_by
+from .detaches import UNKNOWN_DETACH, Detaches, take_from_caller
+from .finishes import Finishes
 from .lease import Hold, Lease
 from .messages import Message, error_for
 from .notices import Notice
@@ -39,12 +40,11 @@ from .requests import (
     Close,
     Detach,
     Extend,
-    FreeStranded,
+    Finish,
     HoldRequest,
     Release,
     Renew,
     Request,
-    ResumeStranded,
     RunReport,
     Store,
     Watch,
@@ -75,15 +75,18 @@ class _EarlyLoss(NamedTuple):
 class Session:
     """Only the engine's thread calls its methods."""
 
-    def __init__(self, options: SessionOptions, log: Callable[[list[Notice]], None]) -> None:
+    def __init__(
+        self, options: SessionOptions, finishes: Finishes, log: Callable[[list[Notice]], None]
+    ) -> None:
         self.id = ""  # until it is opened
         self.lease = Lease(options.ttl)
         self.window = Window()
         self.holds: dict[str, Hold] = {}  # valid, or lost and retained
         self.retention = Retention(self.lease, self.holds, log)
         self.campaigns = Campaigns()
-        self.detaches = Detaches(self.window)
+        self.detaches = Detaches(self.window, finishes)
         self.closing: Close | None = None
+        self._finishes = finishes
         self._label = options.label()
         self._stamp = ""  # the highest so far, by which a cluster notices that it was rolled back
         self._acquires: dict[int, Acquire] = {}  # sent, and not yet finished
@@ -124,8 +127,12 @@ class Session:
             self.lease.renew_at = now() + self._renewal_interval
 
     def submit(self, request: Request) -> None:
-        if isinstance(request, HoldRequest):
+        if isinstance(request, Release) and request.finish:
+            self._submit_success(request, request.finish)
+        elif isinstance(request, HoldRequest):
             self._submit_for_hold(request)
+        elif isinstance(request, Finish):
+            self._finishes.attempt(request)
         elif self.closing is None and isinstance(request, Acquire):
             if request.within:
                 request.within = [h for h in request.within if self.holds.get(h.id) is h]
@@ -135,6 +142,24 @@ class Session:
             self.window.backlog.append(request)
         else:
             request.fail(Closed("the client was closed"))
+
+    def _submit_success(self, release: Release, finish: Finish) -> None:
+        """Submits a release that frees a resumed grant's locks, even if the grant has ended."""
+        detach = release.hold.detach
+        # fault:python-release-ends-next-stage not self._overtake(detach) -> False
+        if isinstance(detach, Detach) and not self._overtake(detach):
+            release.settle()  # the locks belong to the next ticket
+            finish.settle()
+            return
+        self._finishes.follow(finish)
+        self._submit_for_hold(release)
+        if release.done:
+            self._finishes.attempt(finish)
+
+    def _overtake(self, detach: Detach) -> bool:
+        """Withdraws a detach for its grant's release, unless its caller has the ticket."""
+        self._undo_detach(detach, NotHeld(f"{detach.ticket.name!r} was released during its detach"))
+        return not detach.is_delivered
 
     def _submit_for_hold(self, request: HoldRequest) -> None:
         hold = request.hold
@@ -156,8 +181,7 @@ class Session:
             return
         if isinstance(request, Release):
             if isinstance(hold.detach, Detach):
-                overtaken = NotHeld(f"{hold.spec.name!r} was released during its detach")
-                self.detaches.withdraw(hold.detach, overtaken)
+                self._overtake(hold.detach)
                 request.follows_detach = True
             self._remove(hold)
             hold.end(None)
@@ -174,11 +198,19 @@ class Session:
 
     def withdraw_detach(self, request: Detach, error: Error) -> None:
         """Ends a grant and whatever its detach has left, unless its ticket was delivered."""
-        if request.hold.lease is not self.lease and request.id:  # an earlier session has sent it
-            if request.undecided and not request.is_refused:
-                self.submit(ResumeStranded(request))
-        elif self.detaches.withdraw(request, error) or request.undecided:
+        if self._undo_detach(request, error) or request.undecided:
             self.submit(Release(request.hold))
+
+    def _undo_detach(self, request: Detach, error: Error) -> bool:
+        """Returns whether the detach was undecided, and now fails."""
+        if request.hold.lease is self.lease or not request.id:
+            return self.detaches.withdraw(request, error)
+        # An earlier session has sent it, and only that session could abandon it.
+        if request.is_refused or not take_from_caller(request, error):
+            return False
+        if finish := request.finish_to_undo():
+            self._finishes.attempt(finish)
+        return True
 
     def advance(self) -> float:
         """Does what is due, and returns when to call it again."""
@@ -195,22 +227,29 @@ class Session:
             self.window.send(self._renewal)
         if time >= self.window.retry_at:
             self.window.send_retries()
+        finishes_at = inf if self.closing and self.closing.id else self._finishes.due
+        if time >= finishes_at:
+            self.window.backlog.extend(self._finishes.take(time))
+            finishes_at = self._finishes.due
         awaits_caller = self.detaches.pending and self.detaches.forget_delivered()
         if self.window.backlog:
             for acquire in self.window.send_backlog():
                 self._acquires[acquire.id] = acquire
-        elif self.closing is not None and not self.closing.id and not self.window.unanswered:
+        elif self.closing is not None and not self.closing.id and self._has_delivered_all():
             if not self.closing.is_sent:
                 self.closing.settle()
                 return time
             self.window.send(self.closing)
 
-        due = min(self.window.retry_at, self.campaigns.due)
+        due = min(self.window.retry_at, self.campaigns.due, finishes_at)
         if awaits_caller and self.window.backlog:
             due = min(due, time + _DELIVERY_POLL)
         if self._renewal is None:
             due = min(due, self.lease.renew_at)
         return min(due, self.retention.due) if self.holds else due
+
+    def _has_delivered_all(self) -> bool:
+        return not self.window.unanswered and self._finishes.due == inf
 
     def receive(self, message: Message) -> None:
         if "stamp" in message:
@@ -282,14 +321,16 @@ class Session:
 
         unfinished: list[Request] = []
         for request in requests:
-            if detach := undone_by(request):
-                # fault:python-detach-outlives-session unfinished.append -> id
-                unfinished.append(ResumeStranded(detach))
-            elif isinstance(request, HoldRequest):
+            if request.finish:
+                # fault:python-success-ends-with-session _finishes.attempt -> _finishes.confirm
+                self._finishes.attempt(request.finish)
+            if isinstance(request, HoldRequest):
                 request.finish_without_hold(loss)
                 if isinstance(request, Release) and request.report:
                     unfinished.append(request.report)
-            elif not isinstance(request, (Renew, Abandon, Close)) and not request.done:
+            elif not (
+                isinstance(request, (Renew, Abandon, Close)) or request.done or request.finish
+            ):
                 unfinished.append(request)
         return unfinished
 
@@ -361,7 +402,7 @@ class Session:
             return
         request.response = response
         if status != "ok":
-            request.error = error_for(status, response["error"])
+            request.error = error_for(status, response.get("error", status))
         if isinstance(request, Detach):
             self._handle_detach(request)
             return
@@ -374,6 +415,8 @@ class Session:
         elif isinstance(request, Abandon) and isinstance(request.target, Detach):
             self.detaches.forget(request.target)
         request.settle()
+        if request.finish:
+            self.window.backlog.extend(self._finishes.handle_response(request.finish, request))
 
     def _handle_detach(self, request: Detach) -> None:
         hold = request.hold
@@ -437,10 +480,6 @@ class Session:
             acquire.settle()
         elif status != "ok":
             self._fail(acquire, acquire.refusal(result))
-        elif isinstance(acquire, ResumeStranded):
-            self._forget(acquire)
-            hold = Hold(self.lease, acquire.spec, result)
-            self.window.backlog.append(FreeStranded(hold, acquire.detach))
         elif result["count"] == 1:
             hold = Hold(self.lease, acquire.spec, result)
             self._deliver(acquire, hold, is_confirmed=False)

@@ -15,8 +15,8 @@ from ..errors import Invalid
 
 YEAR = 365 * 86400
 NAME_SIZE_MAX = 512
-
-_LOCKS_MAX = 64
+LOCKS_MAX = 64
+PERMITS_MAX = 2**32 - 1  # a node counts them in 32 bits
 
 _to_json = json.JSONEncoder(separators=(",", ":")).encode
 
@@ -70,7 +70,17 @@ class JobTerms(NamedTuple):
 
 
 class Spec:
-    __slots__ = ("fields", "is_resume", "job", "leaves_trace", "name", "parts", "terms")
+    __slots__ = (
+        "fields",
+        "hold_key",
+        "is_resume",
+        "job",
+        "leaves_trace",
+        "name",
+        "parts",
+        "stage",
+        "terms",
+    )
 
     def __init__(
         self,
@@ -79,10 +89,11 @@ class Spec:
         job: JobTerms | None = None,
         *,
         hold_key: str = "",
+        stage: int = 0,
     ) -> None:
-        """With a ticket's `hold_key`, the acquire resumes a detached lock."""
-        if not 0 < len(parts) <= _LOCKS_MAX:
-            raise Invalid(f"an acquire takes 1 to {_LOCKS_MAX} locks")
+        """With a ticket's `hold_key` and `stage`, the acquire resumes detached locks."""
+        if not 0 < len(parts) <= LOCKS_MAX:
+            raise Invalid(f"an acquire takes 1 to {LOCKS_MAX} locks")
         names = []
         locks = []
         for part in parts:
@@ -97,8 +108,12 @@ class Spec:
         if any(terms):
             self.fields += f",{_encode_nonzero(terms)[1:-1]}"
         self.is_resume = bool(hold_key)
+        self.hold_key = hold_key
+        self.stage = stage
         if hold_key:
             self.fields += f',"resume":true,"hold_key":"{hold_key}"'
+        if stage:
+            self.fields += f',"stage":{stage}'
 
     @property
     def is_exclusive(self) -> bool:

@@ -4,9 +4,12 @@ from collections.abc import Iterable
 
 from .._core.client import BaseClient
 from .._core.close import close
+from .._core.handoff import discard
 from .._core.job import Days, Job, job_terms
 from .._protocol.spec import Part, Spec
+from .._protocol.ticket import parse_ticket
 from .._waiting import run
+from ..errors import Unavailable
 from .lock import DistributedLock, Election, ReadWriteLock, ReentrantLock, ResumableLock, Semaphore
 
 
@@ -111,17 +114,51 @@ class Client(BaseClient):
         )
 
     def resume(
-        self, ticket: str | bytes, *, who: str | None = None, why: str | None = None
+        self,
+        ticket: str | bytes,
+        *,
+        max_hold: float | None = None,
+        who: str | None = None,
+        why: str | None = None,
     ) -> ResumableLock:
-        """Returns a handle on the lock of a ticket from `Grant.detach`, without using the network.
+        """Returns a handle on a ticket's locks, without using the network.
 
-        `with client.resume(ticket) as grant:` takes the lock over, and frees it if the block
-        succeeds. See `ResumableLock` for the other outcomes. `who` and `why` are as for `lock`.
+        `with client.resume(ticket) as grant:` takes the locks over, and frees them if the
+        block succeeds. See `ResumableLock` for the other outcomes.
+
+        Args:
+            ticket: From `Grant.hand_off` or `Grant.detach`. White space around it is ignored.
+            max_hold: The seconds after which the worker's grant is lost, as for `lock`. The ticket
+                can then be resumed again. Below feature level 3, the acquire raises Unsupported.
+            who: The requester that listings show.
+            why: The reason that listings show.
 
         Raises:
-            Invalid: The ticket is malformed. White space around it is ignored.
+            Invalid: The ticket is malformed, or an argument is out of range.
         """
-        return ResumableLock(self, self._resume_spec(ticket, who, why))
+        terms = self._terms(max_hold, None, who, why)
+        return ResumableLock(self, parse_ticket(ticket).resume_spec(terms))
+
+    def discard(self, ticket: str | bytes, *, timeout: float | None = None) -> None:
+        """Ends the ticket of a job that will not run, and frees its locks.
+
+        It also succeeds if the ticket has already ended. It never ends running work: a worker that
+        has resumed the ticket keeps the locks, and any end of its grant frees them. Below feature
+        level 3, the call waits for that end.
+
+        Args:
+            ticket: From `Grant.hand_off` or `Grant.detach`.
+            timeout: The seconds to wait for the confirmation. The default is the client's.
+
+        Raises:
+            Invalid: The ticket is malformed, or the timeout is out of range.
+            Unsupported: The backend, or the cluster's feature level, has no such tickets.
+            Forbidden: The cluster's policy does not let this client acquire the locks.
+            Closed: The client was closed. If that happened during the call, the outcome is unknown.
+            Unavailable: The discard was not confirmed in time, so its outcome is unknown. It
+                continues until the client is closed, as it does after KeyboardInterrupt.
+        """
+        run(discard(self._engine, ticket, timeout))
 
     def election(self, name: str, candidate: str) -> Election:
         """Returns a handle on an election, for a candidate whose name has 1 to 128 bytes."""
@@ -178,6 +215,14 @@ class Client(BaseClient):
 
         It then waits for up to the client's `timeout`. If no node responds, the locks expire after
         the TTL. It can be called again.
+
+        A resumed or detached lock does not expire with the session. So if a worker's success or a
+        discard is still unconfirmed, it waits for that, for at most a TTL. The program's exit does
+        too. Both log an error with the names of the locks that are left.
+
+        Raises:
+            Unavailable: Such a lock might stay held for its ticket. Only one call raises this, and
+                the end of a `with` block does not if the block has raised.
         """
         run(close(self._engine, blocks_thread=True))
 
@@ -185,4 +230,8 @@ class Client(BaseClient):
         return self
 
     def __exit__(self, *exception: object) -> None:
-        self.close()
+        try:
+            self.close()
+        except Unavailable:  # it has been logged, and must not hide the block's own exception
+            if not exception or exception[0] is None:
+                raise
