@@ -16,7 +16,13 @@ import lockd
 
 client = lockd.Client(ttl=3600, timeout=3600)
 with client.lock("a") as grant:
-    for call in lambda: grant.detach(600), client.resume(f"lockd1.Yg.{'0' * 32}").acquire:
+    for call in (
+        lambda: grant.detach(600),
+        lambda: grant.hand_off(print, max_hold=600),
+        client.resume(f"lockd1.Yg.{'0' * 32}").acquire,
+        lambda: client.discard(f"lockd1.Yg.{'0' * 32}"),
+        lambda: client.discard(f"lockd2.1.s.Yg.{'0' * 32}"),
+    ):
         try:
             call()
         except lockd.Unsupported as error:
@@ -26,10 +32,10 @@ with client.lock("a") as grant:
 assert not client.lock("a").is_locked()
 `
 
-// Both refusals say what to change, and the grant stays valid.
+// All refusals say what to change, and the grant stays valid.
 func TestPythonCannotDetachOnRedis(t *testing.T) {
 	f := newFamily(t, redistest.Start(t, false).URL())
 	out, err := f.command(python(), "-c", refusedDetach).CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	assert.Regexp(t, `^(.*"redis".*cluster.*\n){2}$`, string(out))
+	assert.Regexp(t, `^(.*"redis".*cluster.*\n){5}$`, string(out))
 }

@@ -60,6 +60,7 @@ class DetachTest(ScriptedCase):
 
     def assert_freed_by_next_session(self):
         self.sent()
+        self.assertEqual(len(self.engine.unfinished()), 1)
         [hello] = self.connect()
         self.assertNotIn("session", hello)
         self.receive(event="opened", session="8", cluster="c1")

@@ -17,9 +17,9 @@ class FinishCase(ScriptedCase):
 
     def only(self, op):
         self.engine._drain_inbox()
-        [line] = [line for line in self.sent() if line["op"] != "renew"]
-        self.assertEqual(line["op"], op)
-        return line
+        lines = [line for line in self.sent() if line["op"] != "renew"]
+        self.assertEqual([line["op"] for line in lines], [op])
+        return lines[0]
 
     def reply(self, op, status="ok", **fields):
         line = self.only(op)

@@ -128,9 +128,13 @@ class Cases(TicketHelpers):
         with self.assertRaises(ConnectionError), client.resume(first) as grant:
             grant.hand_off(queue, max_hold=LONG)
         queue.error = None
-        with client.resume(first) as grant:
-            grant.hand_off(queue, max_hold=LONG)
-            self.assertTrue(grant.release())
+        redelivery = client.resume(first)
+        try:
+            self.assertTrue(redelivery.acquire())
+        except lockd.HoldEnded:
+            self.fail("the failed handoff has ended the ticket")
+        redelivery.grant.hand_off(queue, max_hold=LONG)
+        self.assertTrue(redelivery.release())
         self.assertEqual(queue[0], queue[1])
         with self.assertRaises(KeyError), client.resume(queue[1]):
             raise KeyError
@@ -150,9 +154,9 @@ class Cases(TicketHelpers):
     # fault:python-fake-finish-ends-work
     def test_discard_spares_running_work(self):
         ticket = self.ticket()
-        with self.assertRaises(KeyError), self.client().resume(ticket) as grant:
+        with self.assertRaises(KeyError), self.client().resume(ticket):
             self.client().discard(ticket)
-            grant.store("it still holds the lock")
+            self.assertTrue(self.client().lock(self.name).is_locked())
             raise KeyError
         self.assert_freed(ticket)
 
