@@ -162,7 +162,7 @@ func (s *State) release(ss *session, c *api.Command) api.Result {
 	case c.Void: // for a plain mutex, undo is endGrant
 		result.Count = s.undo(g)
 	//fault:any-release-frees true
-	case c.Frees: // not plain
+	case c.Frees || g.ticket != "" && c.Behalf != api.BehalfSelf && !c.Parks: // not plain
 		result.Count = s.free(g)
 	default:
 		result.Count = s.endGrant(g, api.StatusOK)

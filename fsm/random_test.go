@@ -86,6 +86,7 @@ var moves = []struct {
 	{withStages, 14, (*generator).resumeStage},
 	{withStages, 4, (*generator).finish},
 	{withStages, 3, (*generator).free},
+	{withStages | withBehalves, 3, (*generator).releaseOnBehalf},
 }
 
 // dice return a number from 0 to n-1. If rapid rolls them, a failure shrinks towards 0.

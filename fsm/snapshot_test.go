@@ -100,7 +100,8 @@ func TestRecoveryFromHistories(t *testing.T) {
 				}
 				carried++
 				c := next.grant(api.ReservedSession, g.id)
-				if c == nil || c.token != g.token || c.holder() != g.holder() || !c.proof.Accepts(g.proof.Value) ||
+				if c == nil || c.token != g.token || c.holder() != g.holder() || c.ticket != g.ticket ||
+					c.proof.Accepts(g.proof.Value) == h.s.isParked(g) ||
 					c.identity.Title() != g.identity.Title() || (c.until == 0) != (g.until == 0) ||
 					next.spanTo(c.until) < h.s.spanTo(g.until) {
 					t.Fatalf("seed %d: got %+v; want %+v", seed, c, g)

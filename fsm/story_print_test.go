@@ -237,6 +237,8 @@ func printResult(b *strings.Builder, r *api.Result, applied api.Index) {
 		}
 	} else if tick, is := r.Tick(); is && r.Raw().Body == encodedTick(tick) {
 		b.WriteString(" (slot " + time.Duration(tick.Slot.At).String() + " " + tick.Verdict.String() + ")")
+	} else if spec := r.DetachedSpec(); r.Grant != 0 && spec.Name != "" {
+		fmt.Fprintf(b, " (%s, mode %d)", spec.Name, spec.Mode)
 	} else if r.Raw().Body != "" {
 		b.WriteString(" " + response(r.Raw().Body))
 	}

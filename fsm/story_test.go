@@ -113,9 +113,6 @@ func runStories(t *testing.T, restoring bool) {
 		t.Run(strings.TrimSuffix(filepath.Base(book), ".txt"), func(t *testing.T) {
 			r := newStoryRunner()
 			r.restoring = restoring
-			if filepath.Base(book) == "detach.txt" { // they are about the rules of that level
-				r.s = NewAt(api.LevelTickets)
-			}
 			datadriven.RunTest(t, book, func(t *testing.T, d *datadriven.TestData) string {
 				return r.run(t, d)
 			})
@@ -147,6 +144,8 @@ func (r *storyRunner) run(t testing.TB, d *datadriven.TestData) string {
 	switch d.Cmd {
 	case "entry":
 		r.apply(t, d, &b)
+	case "level":
+		r.s = NewAt(min(r.s.level, api.Level(parseNumber(t, d.CmdArgs[0].Key, ""))))
 	case "print":
 		printState(&b, r.s)
 	case "restore":

@@ -16,7 +16,7 @@ import (
 //	held     OpDetach                                parked: it has a deadline, and no session
 //	parked   a resume                                resumed, by an ordinary holder
 //	         OpFinish, OpForce, the deadline         free
-//	resumed  a release with Frees, OpForce           free
+//	resumed  a release that frees, OpForce           free
 //	         OpDetach                                parked, with a new deadline
 //	         any other end                           parked; free if finished, or past the deadline
 //	         a resume                                refused as busy, even past the deadline
@@ -106,15 +106,14 @@ func (s *State) pass(g *grant, why api.Status, specs []api.LockSpec, r *request)
 }
 
 // parkGrant passes a grant to its ticket. Quotas count it, but cannot refuse it.
-func (s *State) parkGrant(g *grant, why api.Status, t *ticket, maxHold api.Duration) api.Result {
+func (s *State) parkGrant(g *grant, why api.Status, t *ticket, maxHold api.Duration) {
 	var specs []api.LockSpec
 	for _, row := range s.namesOf(g.session, g.id) {
 		specs = append(specs, s.specOf(row))
 	}
 	r := request{holder: holder{owner: t.owner}, identity: s.quotas.Identify(t.identity), maxHold: maxHold, ticket: t}
-	result := s.pass(g, why, specs, &r)
+	s.pass(g, why, specs, &r)
 	s.timings.Granted-- // no request has asked for it
-	return result
 }
 
 // parkAgain ends a resumed grant for which staysDetached is true.
@@ -137,13 +136,12 @@ func (s *State) detach(ss *session, c *api.Command) api.Result {
 	g, status := s.grantOfCommand(ss, c)
 	switch {
 	case c.Behalf != api.BehalfSelf && own != nil && own.from != 0 && own.from == c.Grant: // a retry through another node
-		g = s.grant(own.Session, own.Grant)
-		return own.report(api.Result{Status: api.StatusOK, Grant: g.id, Token: g.token, Until: g.until})
+		return s.reportDetach(c, own)
 	case status != 0:
 		return api.Result{Status: status}
 	case hash == "", own != nil && own.GrantRef != g.ref():
 		return api.Result{Status: api.StatusInvalid}
-	case !s.hasNames(g, c.Specs), c.Stage == 0 && g.mode != api.Exclusive,
+	case !s.hasNames(g, c.Specs), c.Stage == 0 && g.mode != api.Exclusive && c.Behalf == api.BehalfSelf,
 		slices.ContainsFunc(s.namesOf(g.session, g.id), func(row *grant) bool { return !s.isDetachable(row) }):
 		return api.Result{Status: api.StatusModeConflict}
 	}
@@ -159,13 +157,19 @@ func (s *State) detach(ss *session, c *api.Command) api.Result {
 		t.stage, t.owner, t.isOnly = own.stage, own.owner, false
 	}
 	s.endHost(g.name)
-	return t.report(s.parkGrant(g, api.StatusOK, t, c.MaxHold))
+	s.parkGrant(g, api.StatusOK, t, c.MaxHold)
+	return s.reportDetach(c, s.ticket(hash))
 }
 
-// report completes the result of the OpDetach that has parked the ticket's grant.
-func (t *ticket) report(r api.Result) api.Result {
+// reportDetach returns the result of the OpDetach that has parked a ticket's grant.
+func (s *State) reportDetach(c *api.Command, t *ticket) api.Result {
+	g := s.grant(t.Session, t.Grant)
+	r := api.Result{Status: api.StatusOK, Grant: g.id, Token: g.token, Until: g.until, Count: 1}
 	if !t.isOnly {
 		r.MarkKeepsTicket()
+	}
+	if c.Behalf != api.BehalfSelf {
+		r.SetDetachedSpec(s.specOf(g))
 	}
 	return r
 }

@@ -34,7 +34,7 @@ func TestStagesNeedTheirLevel(t *testing.T) {
 	for _, line := range []string{
 		"s1#2 detach g1 name=x holdkey=k max=1m stage=1", "s1#3 acquire x resume holdkey=k max=1m",
 		"s1#4 finish x holdkey=k", "s1#5 acquire x resume holdkey=k for=none max=1m",
-		"s1#6 detach g1 name=x holdkey=k max=1m for=none", "s1#7 release g1 name=x frees for=none",
+		"s1#6 detach g1 name=x holdkey=k max=1m for=none", "s1#7 release g1 name=x parks for=none",
 	} {
 		refusal := play(t, s, line)
 		assert.Equal(t, api.LevelParks, refusal.RequiredLevel(), line)
@@ -180,6 +180,19 @@ func (g *generator) resumeStage(s *sender) api.Command {
 		c.Notify = g.uses(withRecalls, 3)
 	}
 	return c
+}
+
+// releaseOnBehalf ends a worker's grant that has no session.
+func (g *generator) releaseOnBehalf(s *sender) api.Command {
+	all := g.s.grantsOf(api.ReservedSession)
+	if len(all) == 0 {
+		return g.release(s)
+	}
+	held := anyOf(g, all...)
+	return api.Command{
+		Op: api.OpRelease, Behalf: api.BehalfNobody, Grant: held.id, Specs: []api.LockSpec{{Name: held.name}},
+		Parks: g.oneIn(2),
+	}
 }
 
 func (g *generator) finish(*sender) api.Command {

@@ -35,9 +35,11 @@ const (
 	withFrees
 	withStage
 	withBehalf // only in OpDetach, whose operands have no place for it
+	withParks
 
 	// flagFields have no bytes of their own.
-	flagFields = withDetect | withNotify | withVoid | withOwn | withOrphaned | withForce | withResume | withFrees
+	flagFields = withDetect | withNotify | withVoid | withOwn | withOrphaned | withForce | withResume | withFrees |
+		withParks
 )
 
 // clockSize is the size of Command.Clock, which follows a job.
@@ -50,7 +52,7 @@ func (o Op) optional() fields {
 		return withSalt | withDetect | withNotify | withWithin | withMinHold | withMaxWaiters |
 			withNeed | withConverts | withHoldKey | withManual | withJob | withResume | withStage
 	case OpRelease:
-		return withVoid | withOwn | withJob | withFrees
+		return withVoid | withOwn | withJob | withFrees | withParks
 	case OpDetach:
 		return withHoldKey | withStage | withBehalf
 	case OpFinish:
@@ -100,6 +102,7 @@ func (c *Command) optional() fields {
 		withForce.when(c.Force) |
 		withResume.when(c.Resume) |
 		withFrees.when(c.Frees) |
+		withParks.when(c.Parks) |
 		withStage.when(c.Stage != 0) |
 		withBehalf.when(c.Op == OpDetach && c.Behalf != BehalfSelf)
 }
@@ -120,6 +123,7 @@ func (c *Command) codeOptional(x *codec.Coder[string], has fields) {
 		c.Void, c.Own = has&withVoid != 0, has&withOwn != 0
 		c.Orphaned, c.Force = has&withOrphaned != 0, has&withForce != 0
 		c.Resume, c.Frees = has&withResume != 0, has&withFrees != 0
+		c.Parks = has&withParks != 0
 	}
 	if has&withSalt != 0 {
 		codec.Number(x, &c.Salt)

@@ -89,6 +89,9 @@ func (c *Command) hashOptional(h uint64) uint64 {
 	if c.Frees {
 		h = codec.Mix(h, 8)
 	}
+	if c.Parks {
+		h = codec.Mix(h, 10)
+	}
 	if c.Stage != 0 {
 		h = codec.Mix(h, uint64(c.Stage)<<32|9)
 	}

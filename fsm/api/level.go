@@ -50,7 +50,7 @@ func (c *Command) Needs() Level {
 	switch {
 	case !c.usesTickets():
 		return LevelFirst
-	case c.Op == OpFinish, c.Stage != 0, c.Behalf != BehalfSelf, c.Resume && c.MaxHold != 0:
+	case c.Op == OpFinish, c.Stage != 0, c.Parks, c.Behalf != BehalfSelf && !c.Frees, c.Resume && c.MaxHold != 0:
 		return LevelParks
 	default:
 		return LevelTickets

@@ -58,7 +58,7 @@ const (
 	//
 	//	fields   Grant
 	//	options  Void, Frees, Job, Clock
-	//	behalf   Behalf, Specs, Proof, Own, For, Secret
+	//	behalf   Behalf, Specs, Proof, Own, Parks, For, Secret
 	//	result   Grant, Token, Count
 	OpRelease
 
@@ -178,7 +178,7 @@ const (
 	//	fields   Grant, Specs, MaxHold
 	//	options  HoldKey, Stage
 	//	behalf   Behalf, Proof, For, Secret
-	//	result   Grant, Token, Rest, Until, KeepsTicket
+	//	result   Grant, Token, Until, KeepsTicket, DetachedSpec
 	OpDetach
 
 	// OpFinish ends the ticket whose names are in Specs. Its locks are freed now or, if a worker has

@@ -1,5 +1,7 @@
 package api
 
+import "github.com/lockd-io/lockd/fsm/internal/codec"
+
 // A success's details depend on the op. Each has a function that builds the result or a method that
 // sets it, and a method that reads it. A result does not record its op, so the caller must know it.
 
@@ -36,6 +38,20 @@ func (r *Result) MarkKeepsTicket() { r.value = 1 }
 // KeepsTicket reports whether an earlier ticket can still resume the locks of a successful OpDetach.
 // Otherwise only the new ticket or the deadline can free them.
 func (r *Result) KeepsTicket() bool { return r.value != 0 }
+
+// SetDetachedSpec adds a lock to the result of an OpDetach.
+func (r *Result) SetDetachedSpec(spec LockSpec) {
+	x := codec.Coder[string]{}
+	CodeSpec(&x, &spec)
+	r.body = string(x.Out)
+}
+
+// DetachedSpec returns a lock of a successful OpDetach on behalf of another. The node needs its mode
+// for the ticket.
+func (r *Result) DetachedSpec() (spec LockSpec) {
+	CodeSpec(&codec.Coder[string]{In: r.body, Reads: true}, &spec)
+	return spec
+}
 
 // Renewed returns the result of a successful OpRenew or OpAttach.
 func Renewed(session SessionID, lastEvent EventID) Result {

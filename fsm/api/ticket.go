@@ -45,7 +45,7 @@ func ParseDetached(value string) Detached {
 type Stage uint32
 
 // usesTickets reports whether a command detaches a grant, or resumes or frees a detached one.
-func (c *Command) usesTickets() bool { return c.presentsTicket() || c.Frees || c.Stage != 0 }
+func (c *Command) usesTickets() bool { return c.presentsTicket() || c.Frees || c.Parks || c.Stage != 0 }
 
 // presentsTicket reports whether the command's Specs, HoldKey and Stage are a ticket.
 func (c *Command) presentsTicket() bool { return c.Op == OpDetach || c.Op == OpFinish || c.Resume }
@@ -53,9 +53,10 @@ func (c *Command) presentsTicket() bool { return c.Op == OpDetach || c.Op == OpF
 func (c *Command) validateTicket() flaw {
 	switch {
 	case c.Job != nil, c.Manual != nil, c.Stage != 0 && !c.presentsTicket(),
-		c.Resume && c.Op != OpAcquire, c.Frees && (c.Op != OpRelease || c.Void):
+		c.Resume && c.Op != OpAcquire, (c.Frees || c.Parks) && (c.Op != OpRelease || c.Void),
+		c.Frees && c.Behalf != BehalfSelf, c.Parks && c.Behalf == BehalfSelf:
 		return flaw{Status: StatusInvalid}
-	case c.Frees:
+	case c.Frees, c.Parks:
 		return flaw{}
 	case c.HoldKey == "":
 		return flaw{Status: StatusInvalid}

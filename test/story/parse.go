@@ -291,6 +291,8 @@ func parseRareOption(t testing.TB, c *api.Command, key, value string) {
 		c.HoldKey = parseText(t, value)
 	case "resume":
 		c.Resume = true
+	case "parks":
+		c.Parks = true
 	case "stage":
 		c.Stage = api.Stage(Number(t, value, ""))
 	case "frees":

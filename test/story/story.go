@@ -10,6 +10,8 @@
 //	    term is the term of this and later entries in the log; stamp is the term of
 //	    the timestamp, if that differs. terse prints no state; quiet only prints
 //	    how many outcomes have each status.
+//	level N
+//	    begins a book about the rules of an earlier feature level.
 //	print
 //	    prints the whole state.
 //	restore
@@ -43,7 +45,7 @@
 //	    [holdkey=TEXT|rawkey=TEXT] [notify] [resume [stage=N]]
 //	s1#3 detach g1 name=NAME|names=NAME,... holdkey=TEXT max=D [stage=N] [for=s2|none]
 //	s1#3 finish NAME[,NAME...] holdkey=TEXT [stage=N]
-//	s1#3 release g1 [void] [frees] [own] [for=s2|none name=NAME secret=TEXT]
+//	s1#3 release g1 [void] [frees|parks] [own] [for=s2|none name=NAME secret=TEXT]
 //	s1#4 extend g1 max=D
 //	s1#5 abandon #2
 //	s1#6 close

@@ -34,11 +34,12 @@ func newGrantResponse(name string, to agent.Beneficiary, r api.Result) grantResp
 	if to.Session != api.ReservedSession {
 		a.Session = &to.Session
 	}
-	if r.Until != 0 {
-		a.ExpiresMillis = int64(max(0, r.Until.Sub(r.At)) / api.Millisecond)
-	}
+	a.ExpiresMillis = expiresMillis(&r)
 	return a
 }
+
+// expiresMillis returns the time from a result until its max hold ends, or 0 if it has none.
+func expiresMillis(r *api.Result) int64 { return int64(max(0, r.Until.Sub(r.At)) / api.Millisecond) }
 
 type grantRequest struct {
 	Session       *string `json:"session"`
@@ -47,6 +48,7 @@ type grantRequest struct {
 	Value         *string `json:"value"`        // store only
 	Base64        []byte  `json:"value_base64"` // store only
 	Ephemeral     bool    `json:"ephemeral"`    // store only
+	Failed        bool    `json:"failed"`       // release only
 }
 
 // parseGrantRequest parses a release, extend or store request.
@@ -70,18 +72,24 @@ func parseGrantRequest(
 		err = invalid("value is not allowed: it is for store")
 	case verb != "store" && q.Ephemeral:
 		err = invalid("ephemeral is not allowed: it is for store")
+	case verb != "release" && q.Failed:
+		err = invalid("failed is not allowed: it is for release")
 	}
 	return q, to, g, err
 }
 
 func (s *Server) release(w http.ResponseWriter, r *http.Request, name string) error {
-	_, to, g, err := parseGrantRequest(r, name, "release")
+	q, to, g, err := parseGrantRequest(r, name, "release")
 	if err != nil {
 		return err
 	}
 	who := access.From(r.Context())
 	to.Own = to.Session == api.ReservedSession && !who.MayDo(acquireLock, name)
-	result, err := s.service.Agent.Release(r.Context(), to, name, g)
+	release := s.service.Agent.Release
+	if q.Failed {
+		release = s.service.Agent.Park
+	}
+	result, err := release(r.Context(), to, name, g)
 	if to.Own && err == nil && result.Status == api.StatusNotHeld {
 		return who.CheckAs(releaseLock, acquireLock, name) // the lock may be another client's
 	}

@@ -81,7 +81,10 @@ func routes() []route {
 		{"GET /v1/jobs/{name}", "one job, with its runs and their output", readTimeout, (*Server).job},
 		{acquireLock, `{"mode","permits","limit","wait_ms","max_hold_ms","min_hold_ms","max_waiters",` +
 			`"converts","session","within","notify"}`, waitMax + changeTimeout, (*Server).acquire},
-		{releaseLock, `{"grant","session"}`, changeTimeout, (*Server).release},
+		{releaseLock, `{"grant","session","failed"}`, changeTimeout, (*Server).release},
+		{detachLock, `{"grant","max_hold_ms","session","ticket"}`, changeTimeout, (*Server).detach},
+		{resumeTicket, `{"ticket","max_hold_ms","session"}`, changeTimeout, (*Server).resume},
+		{discardTicket, `{"ticket"}`, changeTimeout, (*Server).discard},
 		{"POST /v1/locks/{name}/extend", `{"grant","max_hold_ms","session"}`, changeTimeout, (*Server).extend},
 		{"POST /v1/locks/{name}/store", `{"grant","value","session","ephemeral"}`, changeTimeout, (*Server).store},
 		{"GET /v1/sessions",
@@ -308,7 +311,7 @@ func noRoute(method, path string) error {
 	if method == http.MethodPost { // otherwise a mistyped action would be taken for part of the name
 		end := max(strings.LastIndexByte(name, '/'), 0)
 		name, verb = name[:end], name[end:]
-		verbs := []string{"/acquire", "/release", "/extend", "/store", "/ask", "/revoke", "/hold", "/free"}
+		verbs := []string{"/acquire", "/release", "/detach", "/extend", "/store", "/ask", "/revoke", "/hold", "/free"}
 		isLock = isLock && name != "" && slices.Contains(verbs, verb)
 	}
 	if !isLock {

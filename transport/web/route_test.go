@@ -30,6 +30,7 @@ var routeBodies = map[string]string{
 	"GET /v1/jobs/{name}":          "",
 	acquireLock:                    `{"max_hold_ms":60000}`,
 	releaseLock:                    `{"grant":"GRANT"}`,
+	detachLock:                     `{"grant":"GRANT","max_hold_ms":60000}`,
 	"POST /v1/locks/{name}/extend": `{"grant":"GRANT","max_hold_ms":60000}`,
 	"POST /v1/locks/{name}/store":  `{"grant":"GRANT","value":"v"}`,
 	"POST /v1/locks/{name}/revoke": `{}`,
@@ -50,6 +51,7 @@ var streamFields = map[string][]string{
 	"declare": {`"job":{"name":NAME,"schedule":"@daily","tz":"UTC","clock_ms":NOW}`},
 	"inspect": {`"name":NAME`},
 	"detach":  {`"grant":"1","name":NAME,"hold_key":"` + strings.Repeat("1", 32) + `","max_hold_ms":60000`},
+	"finish":  {`"names":["mine/first",NAME],"stage":1,"hold_key":"` + strings.Repeat("1", 32) + `"`},
 	"store":   {`"grant":"1","name":NAME,"value":"v"`},
 	"abandon": nil, "release": nil, "extend": nil, "watch": nil, "renew": nil, "close": nil,
 }

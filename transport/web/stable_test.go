@@ -73,6 +73,8 @@ func TestStableJSON(t *testing.T) {
 	var fields strings.Builder
 	for name, document := range map[string]any{
 		"acquire request": acquireRequest{}, "grant request": grantRequest{}, "grant": grantResponse{},
+		"detach request": detachRequest{}, "detached": detachResponse{},
+		"resume request": resumeRequest{}, "resumed": resumeResponse{},
 		"session request": sessionRequest{}, "session": sessionResponse{}, "error": errorBody{},
 		"renew request": renewRequest{}, "renewal": renewResponse{},
 		"lock": jsondoc.Lock{}, "value": jsondoc.Stored{}, "job": jsondoc.Job{}, "event": jsondoc.Event{},

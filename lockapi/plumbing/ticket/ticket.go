@@ -39,7 +39,12 @@ type Ticket struct {
 func New(specs []api.LockSpec) *Ticket {
 	var key [KeySize]byte
 	_, _ = rand.Read(key[:]) // never fails
-	t := &Ticket{Specs: specs, Key: hex.EncodeToString(key[:])}
+	return First(specs, hex.EncodeToString(key[:]))
+}
+
+// First is New with a given key.
+func First(specs []api.LockSpec, key string) *Ticket {
+	t := &Ticket{Specs: specs, Key: key}
 	if len(specs) > 1 || specs[0].Mode != api.Exclusive {
 		t.Stage = 1
 	}

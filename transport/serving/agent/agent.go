@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
+	"github.com/lockd-io/lockd/lockapi/plumbing/ticket"
 )
 
 // An Agent sends commands on behalf of other parties. Its own session numbers the commands, waits
@@ -72,6 +73,8 @@ type Request struct {
 	// Manual makes the grant a key, and requires a ManualKey. Unlike other keyed requests, it
 	// is withdrawn when ctx ends. The error is then ErrUnknown.
 	Manual *api.ManualHold
+	// Resumes makes the request take over a ticket's locks, which Specs must list. It never waits.
+	Resumes *ticket.Ticket
 	// Notify makes the grant accept recalls, which go to the beneficiary's session. It requires
 	// one. Converts must be 0.
 	Notify bool
@@ -178,6 +181,9 @@ func (q *Request) command(wait api.Duration) api.Command {
 		Within: q.Within, Detect: q.Within != nil || q.Converts != 0 && wait != 0, MaxWaiters: q.MaxWaiters,
 		Converts: q.Converts, Notify: q.Notify, Manual: q.Manual,
 	}
+	if t := q.Resumes; t != nil {
+		c.Resume, c.HoldKey, c.Stage = true, t.Key, t.Stage
+	}
 	q.For.apply(&c)
 	return c
 }
@@ -205,14 +211,18 @@ func (b *Beneficiary) apply(c *api.Command) {
 	}
 }
 
-// Release releases a grant of the beneficiary; name must be one of its locks. The status is
+// Release frees the locks of a grant of the beneficiary; name must be one of them. The status is
 // StatusNotHeld if the grant had already ended. If ctx ends first, the error matches ctx's and
 // either ErrUnknown (the agent keeps trying) or ErrUnavailable (nothing was done).
 func (a *Agent) Release(ctx context.Context, to Beneficiary, name string, g api.GrantID) (api.Result, error) {
-	c := api.Command{Op: api.OpRelease, Grant: g, Specs: []api.LockSpec{{Name: name}}}
+	return a.release(ctx, to, api.Command{Grant: g, Specs: []api.LockSpec{{Name: name}}})
+}
+
+func (a *Agent) release(ctx context.Context, to Beneficiary, c api.Command) (api.Result, error) {
+	c.Op = api.OpRelease
 	to.apply(&c)
 	r, err := a.do(ctx, c, session.Urgent)
-	return r, wrapError("release", name, err)
+	return r, wrapError("release", c.Specs[0].Name, err)
 }
 
 // Extend moves the end of a grant's MaxHold to d from now, but never earlier. Its arguments, status
@@ -240,7 +250,7 @@ func (a *Agent) do(ctx context.Context, c api.Command, priority session.Priority
 		switch {
 		case gone && uncertain && !isRepeatable(&c):
 			return r, fmt.Errorf("%w: the node's own session ended", backend.ErrUnknown)
-		case err == nil && c.Op == api.OpRecall && !gone: // an earlier attempt has ended no grant
+		case err == nil && (c.Op == api.OpRecall || c.Op == api.OpFinish) && !gone: // an earlier attempt does not matter
 			return r, nil
 		case err == nil && uncertain && (r.Status == api.StatusNotHeld || r.Status == api.StatusBusy):
 			// The same command might have released the grant, or written the key, in an earlier

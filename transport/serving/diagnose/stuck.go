@@ -9,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/usertext"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/history"
@@ -64,7 +65,7 @@ func findStuck(n *Node) (all []stuckLock) {
 func grantsAhead(look func(func(fsm.BriefView)) error, u *history.Unserved) (all []fsm.Grant) {
 	add := func(g fsm.Grant) {
 		isWaiters := slices.ContainsFunc(u.Last[:], func(d history.Departure) bool { return d.Converts == g.ID })
-		if !isWaiters && !g.Leads && !g.Holder.Manual && !g.Holder.IsMinHold() {
+		if !isWaiters && !g.Leads && (!g.Holder.Manual || isDetached(&g.Holder)) && !g.Holder.IsMinHold() {
 			all = append(all, g)
 		}
 	}
@@ -80,6 +81,12 @@ func grantsAhead(look func(func(fsm.BriefView)) error, u *history.Unserved) (all
 		}
 	}
 	return all
+}
+
+// isDetached reports whether a hold waits for a worker. Below api.LevelParks, it is a manual one.
+func isDetached(h *api.HolderView) bool {
+	n, _ := admin.NoteOf(h)
+	return n.Operation == admin.NoteDetached
 }
 
 // runningGrants returns the grants of jobs, which have their own alarm.
@@ -102,14 +109,21 @@ func stuckLocks(s *Survey) (all []Finding) {
 		if l.others > 0 {
 			problem += fmt.Sprintf("; it is the oldest of %d such holds", l.others+1)
 		}
-		all = append(all, Finding{
-			Locks: []string{l.name}, Problem: problem,
-			Remedy: fmt.Sprintf("see whether the holder waits for another lock (%s); if it hangs, stop it, or run %s",
-				usertext.Command("lockd show --why", l.name),
-				usertext.Command(fmt.Sprintf("lockd revoke --force --token %d", l.oldest.Token), l.name)),
-		})
+		all = append(all, Finding{Locks: []string{l.name}, Problem: problem, Remedy: l.remedy()})
 	}
 	return all
+}
+
+func (l *stuckLock) remedy() string {
+	revoke := usertext.Command(fmt.Sprintf("lockd revoke --force --token %d", l.oldest.Token), l.name)
+	if isDetached(&l.oldest) {
+		if l.oldest.Manual { // a worker can be its guest, with another token
+			revoke = usertext.Command("lockd revoke --force", l.name)
+		}
+		return "see whether its job is still in the queue, and has a worker; if the job is lost, run " + revoke
+	}
+	return fmt.Sprintf("see whether the holder waits for another lock (%s); if it hangs, stop it, or run %s",
+		usertext.Command("lockd show --why", l.name), revoke)
 }
 
 func (l *stuckLock) holder() string { return usertext.Line(display.Holder(&l.oldest)) }

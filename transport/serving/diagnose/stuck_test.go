@@ -224,6 +224,37 @@ func TestStuckLocks(t *testing.T) {
 	}
 }
 
+// The remedy frees a detached lock, whether a worker hangs with it or none comes.
+func TestStuckDetachedLock(t *testing.T) {
+	x, key := backend.Exclusive("x"), api.HashHoldKey("key")
+	for _, level := range []api.Level{api.LevelTickets, api.LevelParks} {
+		for _, hasWorker := range []bool{false, true} {
+			s := newScene(t)
+			s.state = fsm.NewAt(level)
+			s.state.Watch(true)
+			p := s.hold("web", x)
+			p.send(api.Command{Op: api.OpDetach, Grant: p.grant, Specs: []api.LockSpec{x}, HoldKey: key, MaxHold: api.Hour})
+			s.pass(50 * api.Second)
+			if hasWorker {
+				s.acquire("worker", api.Hour, api.Command{Specs: []api.LockSpec{x}, Resume: true, HoldKey: key})
+			}
+			s.pass(10 * api.Second)
+			s.timeOut(3, wants(x))
+			found := stuckLocks(s.survey())
+			require.Len(t, found, 1)
+
+			revoke := api.Command{Op: api.OpForce, Specs: []api.LockSpec{x}}
+			_, flags, _ := strings.Cut(found[0].Remedy, "lockd revoke --force ")
+			if flags != "x" {
+				_, err := fmt.Sscanf(flags, "--token %d x", &revoke.Token)
+				require.NoError(t, err)
+			}
+			s.hold("operator", backend.Exclusive("y")).send(revoke)
+			assert.Empty(t, s.state.View().Lock("x").Holders, "level %d: %s", level, found[0].Remedy)
+		}
+	}
+}
+
 // A caller learns only of the locks that it can read, and a scrape stays small.
 func TestStuckLocksRespectThePolicy(t *testing.T) {
 	s := newScene(t)
