@@ -12,7 +12,7 @@ import (
 
 // A request takes the lock, and a queue's worker finishes the job. Both usually have a client of
 // their own, in different processes.
-func ExampleGrant_Detach() {
+func ExampleGrant_HandOff() {
 	ctx := context.Background()
 	client := open()
 	defer client.Close(ctx)
@@ -21,8 +21,12 @@ func ExampleGrant_Detach() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer grant.Release(ctx) // does nothing after a successful Detach
-	ticket, err := grant.Detach(ctx, 10*time.Minute)
+	defer grant.Release(ctx) // does nothing after a handoff
+	var ticket string
+	err = grant.HandOff(ctx, 10*time.Minute, func(_ context.Context, message string) error {
+		ticket = message // a real program enqueues it, and an error frees the lock
+		return nil
+	})
 	if err != nil {
 		log.Fatal(err)
 	}

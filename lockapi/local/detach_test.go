@@ -3,6 +3,8 @@
 package local
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -52,5 +54,41 @@ func TestNewDirectoryDetaches(t *testing.T) {
 	g, err := client.Mutex("x").TryAcquire(ctx)
 	require.NoError(t, err)
 	_, err = g.Detach(ctx, time.Hour)
+	require.NoError(t, err)
+}
+
+// A new directory has the previous release's level, at which only a worker can end a ticket.
+func TestTicketsAtLevelTwo(t *testing.T) {
+	ctx, errBroker := t.Context(), errors.New("the broker is down")
+	client, err := lockapi.Open(ctx, "local://"+t.TempDir()+"?ephemeral=true&level=2", lockapi.Options{})
+	require.NoError(t, err)
+	defer client.Close(ctx)
+	var ticket string
+	handOff := func(g *lockapi.Grant, failure error) error {
+		return g.HandOff(ctx, time.Hour, func(_ context.Context, enqueued string) error {
+			ticket = enqueued
+			return failure
+		})
+	}
+	for _, failure := range []error{errBroker, nil} {
+		g, err := client.Mutex("x").TryAcquire(ctx)
+		require.NoError(t, err)
+		require.Equal(t, failure, handOff(g, failure))
+	}
+	worker, err := client.Resume(ctx, ticket)
+	require.NoError(t, err)
+	reader, err := client.RWMutex("r").RAcquire(ctx)
+	require.NoError(t, err)
+	_, limited := client.ResumeFor(ctx, ticket, time.Hour)
+	for _, err := range []error{handOff(worker, nil), handOff(reader, nil), limited} {
+		require.ErrorIs(t, err, lockapi.ErrUnsupported)
+		require.ErrorContains(t, err, "add ?level=3")
+	}
+
+	brief, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+	defer cancel()
+	require.ErrorIs(t, client.Discard(brief, ticket), lockapi.ErrUnknown)
+	require.Equal(t, errBroker, worker.Do(ctx, func(context.Context, lockapi.Token) error { return errBroker }))
+	_, err = client.Mutex("x").Acquire(ctx) // once the discard has gone on by itself
 	require.NoError(t, err)
 }

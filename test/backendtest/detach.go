@@ -43,6 +43,9 @@ func (u *user) refusesDetach(g *lockapi.Grant) {
 		u.t.Errorf("detach: %v", err)
 	}
 	u.resume("lockd1.eA.000102030405060708090a0b0c0d0e0f", lockapi.ErrUnsupported)
+	if err := u.Discard(u.ctx, "lockd1.eA.000102030405060708090a0b0c0d0e0f"); !errors.Is(err, lockapi.ErrUnsupported) {
+		u.t.Errorf("discard: %v", err)
+	}
 }
 
 func handedOn(t *testing.T, b backend.Backend) {

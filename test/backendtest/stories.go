@@ -67,7 +67,7 @@ func storyClauses() []clause {
 		if slices.Contains(advancedBooks, name) {
 			needs |= detects | converts | chooses
 		}
-		if name == "detach" {
+		if name == "detach" || name == "ticket" {
 			needs |= detaches
 		}
 		if name == "store" {

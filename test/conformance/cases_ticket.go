@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"encoding/base64"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -9,16 +10,17 @@ import (
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
-// ticketCases check how a lock passes to another process. The detached hold counts as a holder, so
-// a resumed lock has two.
+// ticketCases check how a lock passes to another process.
 func ticketCases() []testCase {
 	const section = "Detach and resume: "
 	needs := func(more ...string) []string { return append(more, "detach", "work") }
 	return []testCase{
 		{name: "detach", run: detachKeepsLock, needs: needs(), fake: true,
 			rule: section + "the grant ends without a loss, and the lock is never free until one worker has succeeded"},
-		{name: "detach-refused", run: detachRefused, needs: needs("shared", "permits", "all", "min_hold"), fake: true,
+		{name: "detach-refused", run: detachRefused, needs: needs("min_hold"), fake: true,
 			rule: section + "a refusal keeps the grant"},
+		{name: "detach-kinds", run: detachKinds, needs: needs("shared", "permits", "all"), fake: true,
+			rule: section + "a read lock, permits and a set change hands as one ticket"},
 		{name: "detach-retry", run: detachLostResponse, needs: needs(),
 			rule: section + "a retried detach executes once"},
 		{name: "detach-unknown", run: detachUnknown, needs: needs(),
@@ -31,6 +33,14 @@ func ticketCases() []testCase {
 			rule: section + "each detach replaces the ticket"},
 		{name: "resume-max-hold", run: resumeMaxHold, needs: needs(), fake: true,
 			rule: section + "the max hold ends the ticket, but not the grant that has resumed it"},
+		{name: "resume-hangs", run: resumeHangs, needs: needs("max_hold"), fake: true,
+			rule: section + "the worker's own max hold leaves the lock for a redelivery"},
+		{name: "resume-partition", run: resumePartition, ttl: time.Second, needs: needs(),
+			rule: section + "a success frees the lock, even if its session ends first"},
+		{name: "hand-off", run: handOffStages, needs: needs(), fake: true,
+			rule: "Hand off: a failed enqueue frees a first ticket's lock, and leaves a later one's to the redelivery"},
+		{name: "discard", run: discardTicket, needs: needs(), fake: true,
+			rule: "Finish a ticket: it frees the lock, but never ends running work"},
 		{name: "tickets", run: ticketsAreParsed, needs: needs(), fake: true,
 			rule: section + "all clients read a ticket alike, and no error shows its key"},
 	}
@@ -63,11 +73,23 @@ func (c *client) requireEnded(ticket string) {
 	c.t.require(code != "", "resume %d did not report that the hold has ended", call.ID)
 }
 
-// requireDetached checks that only its detached hold keeps a lock.
+// beginHandOff hands a grant off. If failure is not empty, the enqueue fails with it.
+func (c *client) beginHandOff(g *clientdriver.Grant, failure string) *clientdriver.Call {
+	return c.send(clientdriver.Request{Op: "hand_off", Grant: g.ID, MaxHoldMillis: longTTL.Milliseconds(), Fail: failure})
+}
+
+func (c *client) failHandOff(g *clientdriver.Grant) {
+	_, code := c.result(c.beginHandOff(g, "the broker is down"), "failed")
+	c.t.require(code != "", "the handoff of grant %d did not report that its enqueue had failed", g.ID)
+}
+
+func (c *client) discard(ticket string) { c.ask(clientdriver.Request{Op: "discard", Ticket: ticket}) }
+
+// requireDetached checks that a lock has one holder, which is parked or resumed.
 func (t *trial) requireDetached(name string) {
 	holders := t.inspect(name).HolderCount
 	t.require(holders > 0, "FREED TOO EARLY: %q is free, although no worker has succeeded", name)
-	t.require(holders == 1, "%q has %d holders besides its detached hold", name, holders-1)
+	t.require(holders == 1, "%q has %d holders", name, holders)
 }
 
 func detachKeepsLock(t *trial) {
@@ -84,6 +106,7 @@ func detachKeepsLock(t *trial) {
 
 	second := worker.resumeWork(ticket)
 	t.require(second.Tokens[0] > first.Tokens[0], "the token %d follows %d", second.Tokens[0], first.Tokens[0])
+	t.requireDetached("a")
 	worker.refused(worker.resume(ticket))
 	duplicate := t.client()
 	duplicate.refused(duplicate.resume(ticket))
@@ -104,14 +127,36 @@ func detachRefused(t *trial) {
 		t.requireKept(r.Locks[0].Name)
 		c.release(g)
 	}
-	for _, lock := range []clientdriver.Lock{
-		{Name: "shared", Mode: "shared"}, {Name: "permits", Mode: "permits", Permits: 1, Limit: 1},
-	} {
-		requireRefusal(clientdriver.Request{Locks: []clientdriver.Lock{lock}}, longTTL)
-	}
-	requireRefusal(request(0, "one", "two"), longTTL)
 	requireRefusal(withMinHold("kept", longTTL), longTTL)
 	requireRefusal(request(0, "endless"), 0)
+}
+
+func detachKinds(t *trial) {
+	web, worker := t.client(), t.client()
+	reader := clientdriver.Lock{Name: "shared", Mode: "shared"}
+	permits := clientdriver.Lock{Name: "permits", Mode: "permits", Permits: 2, Limit: 3}
+	for _, locks := range [][]clientdriver.Lock{{reader}, {permits}, {{Name: "z"}, reader, permits}} {
+		first := web.granted(web.begin(clientdriver.Request{Locks: slices.Clone(locks)}))
+		ticket := web.detach(first)
+		want := "lockd2.1."
+		for _, l := range locks {
+			mode := map[string]string{"": "x", "shared": "s", "permits": "2of3"}[l.Mode]
+			want += mode + "." + base64.RawURLEncoding.EncodeToString([]byte(t.prefix+l.Name)) + "."
+		}
+		t.require(strings.HasPrefix(ticket, want), "the ticket %q does not begin with %q", ticket, want)
+
+		second := worker.resumeWork(ticket)
+		t.require(len(second.Tokens) == len(locks), "%d locks have the tokens %v", len(locks), second.Tokens)
+		web.refused(web.resume(ticket))
+		for i, l := range locks {
+			t.require(second.Tokens[i] > first.Tokens[i], "the token %d follows %d", second.Tokens[i], first.Tokens[i])
+			t.requireDetached(l.Name)
+		}
+		worker.release(second)
+		for _, l := range locks {
+			t.awaitLock(l.Name, 0, 0)
+		}
+	}
 }
 
 func detachLostResponse(t *trial) {
@@ -220,16 +265,114 @@ func resumeStages(t *trial) {
 
 func resumeMaxHold(t *trial) {
 	c := t.client()
-	ticket := c.ticketOf(c.beginDetach(c.acquire("a"), 250*time.Millisecond<<t.attempt))
+	maxHold := 250 * time.Millisecond << t.attempt
+	ticket := c.ticketOf(c.beginDetach(c.acquire("a"), maxHold))
 	call := c.beginWork(clientdriver.Request{Ticket: ticket})
 	_, code := c.result(call, "hold_ended")
 	t.assume(code == "", "the max hold expired before the resume")
 	g := c.granted(call)
-	t.awaitLock("a", 1, 0)
-	c.requireEnded(ticket)
+	c.ticketOf(c.beginDetach(c.acquire("later"), maxHold))
+	t.awaitLock("later", 0, 0)
+	c.refused(c.resume(ticket))
 	t.require(c.valid(g) && !closed(g.Stop), "the max hold has ended the resumed grant %d", g.ID)
 	t.require(t.rivalTries("a") == nil, "TWO HOLDERS: the rival got the lock of grant %d", g.ID)
-	c.release(g)
+	c.ask(clientdriver.Request{Op: "release", Grant: g.ID, Fail: "the export failed"})
+	t.awaitLock("a", 0, 0)
+	c.requireEnded(ticket)
+}
+
+func resumeHangs(t *trial) {
+	c, next := t.client(), t.client()
+	ticket := c.detach(c.acquire("a"))
+	call := c.beginWork(clientdriver.Request{Ticket: ticket, MaxHoldMillis: 500 << t.attempt})
+	_, code := c.result(call, "lost")
+	t.assume(code == "", "the max hold expired before the work began")
+	g := c.granted(call)
+	c.awaitStop(g)
+	c.releaseLost(g)
+	t.requireDetached("a")
+	next.release(next.resumeOnceIdle(ticket))
+	t.awaitLock("a", 0, 0)
+}
+
+// resumeOnceIdle resumes a ticket as a queue does: again and again, while another worker has it.
+func (c *client) resumeOnceIdle(ticket string) *clientdriver.Grant {
+	for {
+		call := c.resume(ticket)
+		if r, _ := c.result(call); r.OK {
+			return c.granted(call)
+		}
+		c.t.sleep(10 * time.Millisecond)
+	}
+}
+
+// resumePartition partitions a worker from the moment of its success until its session has expired.
+func resumePartition(t *trial) {
+	c := t.client()
+	c.acquire("witness")
+	g := c.resumeWork(c.ticketOf(c.beginDetach(c.acquire("a"), time.Hour)))
+	withheld := newTrap()
+	c.net.intercept(func(m *message) bool {
+		if m.Op == "release" {
+			withheld.catch(m)
+		}
+		return !closed(withheld.sprung)
+	})
+	call := c.send(clientdriver.Request{Op: "release", Grant: g.ID})
+	t.await(withheld.sprung, "the release")
+	t.assume(withheld.message.Frees, "the lease ended before the work")
+	c.net.setAll(dead)
+	t.rivalAcquires("witness")
+	t.requireDetached("a")
+	c.net.heal()
+	t.awaitLock("a", 0, 0)
+	c.result(call)
+}
+
+func handOffStages(t *trial) {
+	c := t.client()
+	c.failHandOff(c.acquire("a"))
+	t.require(t.inspect("a").HolderCount == 0, "the lock is still held after its enqueue has failed")
+
+	first := c.ticketOf(c.beginHandOff(c.acquire("a"), ""))
+	failed := c.resumeWork(first)
+	c.failHandOff(failed)
+	c.ask(clientdriver.Request{Op: "release", Grant: failed.ID, Fail: "the broker is down"})
+	t.requireDetached("a")
+
+	redelivered := c.resumeWork(first)
+	second := c.ticketOf(c.beginHandOff(redelivered, ""))
+	c.release(redelivered)
+	t.requireDetached("a")
+
+	last := c.resumeWork(second)
+	c.requireEnded(first)
+	c.discard(first)
+	c.ask(clientdriver.Request{Op: "release", Grant: last.ID, Fail: "the export failed"})
+	t.requireDetached("a")
+
+	// The queue gives stage 2 up while it runs, so no redelivery follows its failed enqueue.
+	last = c.resumeWork(second)
+	c.discard(second)
+	c.failHandOff(last)
+	t.require(t.inspect("a").HolderCount == 0, "the lock is still held, although no ticket is in a queue")
+	c.release(last)
+}
+
+func discardTicket(t *trial) {
+	c, queue := t.client(), t.client()
+	ticket := c.detach(c.acquire("a"))
+	queue.discard(ticket)
+	t.require(t.inspect("a").HolderCount == 0, "the lock is still held after its ticket was discarded")
+	queue.discard(ticket)
+	c.requireEnded(ticket)
+
+	ticket = c.detach(c.acquire("a"))
+	g := c.resumeWork(ticket)
+	queue.discard(ticket)
+	t.require(c.valid(g) && !closed(g.Stop), "the discard has ended the work of grant %d", g.ID)
+	t.require(t.rivalTries("a") == nil, "TWO HOLDERS: the rival got the lock of grant %d", g.ID)
+	c.ask(clientdriver.Request{Op: "release", Grant: g.ID, Fail: "the export failed"})
 	t.awaitLock("a", 0, 0)
 }
 
@@ -262,6 +405,13 @@ func ticketsAreParsed(t *trial) {
 		"", "YQ==", "YR", "Y\nQ", "w6l0w6kvPz8/Pj4+", encode("a\x00"), encode("\xff"), encode(strings.Repeat("a", 513)),
 	} {
 		failure("lockd1."+encoded+end, "invalid")
+	}
+	failure("lockd2.12.s.YQ.2of8.Yg"+end, "hold_ended")
+	for _, locks := range []string{
+		"0.x.YQ", "01.x.YQ", "2147483648.x.YQ", "+1.x.YQ", "1", "1.x", "1.x.YQ.x", "1.r.YQ", "1.x.YQ.s.YQ",
+		"1.0of1.YQ", "1.3of2.YQ", "1.01of2.YQ", "1.1of4294967296.YQ", "1.1of2x.YQ",
+	} {
+		failure("lockd2."+locks+end, "invalid")
 	}
 
 	ticket := c.detach(c.acquire(name))

@@ -68,6 +68,7 @@ func run(t *testing.T, s Suite, bug, only string) []Result {
 		"trusts the handshake's cluster", "keeps spares", "keeps lost grants", "never resigns", "revives nothing",
 		"forgets to close", "skips unknown events", "skips unknown losses", "learns nothing",
 		"learns only at handshakes", "hides a spare", "settles an unknown detach", "only abandons a detach",
+		"forgets a success",
 	}, bug) {
 		s.patience = 3 * time.Second
 	}
@@ -240,6 +241,10 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"only abandons a detach", "^detach-unknown$", `"dropped" to have 0 holders`},
 		{"frees after a failure", "^resume-failure$", "FREED TOO EARLY"},
 		{"keeps its ticket", "^resume-stages$", "that the hold has ended"},
+		{"forgets a success", "^resume-partition$", `"a" to have 0 holders`},
+		{"keeps an unsent ticket", "^hand-off$", "still held after its enqueue"},
+		{"discards a later stage", "^hand-off$", "FREED TOO EARLY"},
+		{"hands off with a new key", "^hand-off$", "FREED TOO EARLY"},
 		{"quotes a ticket", "^tickets$", "shows the key"},
 	})
 }

@@ -24,6 +24,7 @@ type message struct {
 	Event   string `json:"event"`
 	Status  string `json:"status"`
 	Grant   string `json:"grant"`
+	Frees   bool   `json:"frees"`
 }
 
 // isResponse reports whether m is a response, as opposed to a request or an event.

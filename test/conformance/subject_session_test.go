@@ -25,6 +25,7 @@ type line struct {
 	AtMillis                      int64      `json:"at_ms"`
 	LastEvent                     *int64     `json:"last_event"`
 	UntilMillis                   int64      `json:"until_ms"`
+	KeepsTicket                   bool       `json:"keeps_ticket"`
 	Blocker                       *blockedBy `json:"blocked_by"`
 	Tick                          struct {
 		SlotMillis     int64 `json:"slot_ms"`

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/plumbing/ticket"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
@@ -43,8 +44,8 @@ type hold struct {
 	call        int64 // the id of its request; 0 once that has a final result
 	began       time.Time
 	result      line
-	secret      string // of the session that sent it
-	key         string // of the ticket that it resumes
+	secret      string         // of the session that sent it
+	ticket      *ticket.Ticket // that it resumes
 	detached    bool
 	delivered   bool
 	running     bool      // its work
@@ -126,8 +127,11 @@ func (s *subject) execute(r clientdriver.Request) {
 		answer(s.check(h))
 	case "release", "extend":
 		s.change(r, h, answer)
-	case "detach":
+	case "detach", "hand_off":
 		s.detach(r, h)
+	case "discard":
+		t, _ := ticket.Parse(r.Ticket)
+		s.finishTicket(t, func() { answer(true) })
 	case "cancel":
 		s.fail(h, "canceled")
 		answer(true)
@@ -304,6 +308,9 @@ func (s *subject) change(r clientdriver.Request, h *hold, answer func(bool)) {
 	}
 	s.send(request, func(l line) {
 		h.result.UntilMillis = max(h.result.UntilMillis, l.UntilMillis)
+		if request["frees"] == true && l.Status != "ok" && s.bug != "forgets a success" {
+			s.finishTicket(h.ticket, func() {})
+		}
 		workFailed := h.ended && h.Work && h.interrupted
 		answer(l.Status == "ok" && !workFailed || l.Status == "ended" && s.bug == "takes ended for a release")
 	})
@@ -348,8 +355,8 @@ func (s *subject) acquire(h *hold) {
 		request["owner"] = admin.RunOwner(h.Who, h.Why)
 		request["who"], request["why"] = "", ""
 	}
-	if h.key != "" {
-		request["resume"], request["hold_key"] = true, h.key
+	if h.ticket != nil {
+		request["resume"], request["hold_key"], request["stage"] = true, h.ticket.Key, h.ticket.Stage
 	}
 	if h.Job != nil {
 		s.addJob(request, h.Job)

@@ -3,29 +3,28 @@
 package conformance
 
 import (
-	"cmp"
-	"crypto/rand"
-	"encoding/base64"
-	"encoding/hex"
-	"regexp"
 	"strings"
 	"time"
-	"unicode/utf8"
 
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/ticket"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
-var ticketPattern = regexp.MustCompile(`^\x{feff}?\s*lockd1\.([\w-]+)\.([0-9a-f]{32})\s*$`)
-
-// readTicket gives a resume its lock and its key, and reports whether the ticket is well formed.
+// readTicket gives a resume its locks, and reports whether the ticket is well formed.
 func (s *subject) readTicket(h *hold) bool {
-	parts := ticketPattern.FindStringSubmatch(h.Ticket)
-	if parts == nil {
+	var err error
+	if h.ticket, err = ticket.Parse(h.Ticket); err != nil {
 		return false
 	}
-	name, err := base64.RawURLEncoding.Strict().DecodeString(parts[1])
-	h.key, h.Locks = parts[2], []clientdriver.Lock{{Name: string(name)}}
-	return err == nil && utf8.Valid(name) // the node checks the rest
+	h.Locks = nil
+	for _, spec := range h.ticket.Specs {
+		mode := map[api.Mode]string{api.Shared: "shared", api.Counted: "permits"}[spec.Mode]
+		h.Locks = append(h.Locks,
+			clientdriver.Lock{Name: spec.Name, Mode: mode, Permits: int(spec.Permits), Limit: int(spec.Limit)})
+	}
+	return true
 }
 
 // failResume reports the failure of a resume, and whether h is one that has failed.
@@ -44,21 +43,41 @@ func (s *subject) failResume(h *hold, status string) bool {
 	return true
 }
 
-// frees reports whether a release also ends the detached hold.
+// frees reports whether a release also ends the ticket.
 func (s *subject) frees(r clientdriver.Request, h *hold) bool {
-	return r.Op == "release" && h.key != "" && (r.Fail == "" || s.bug == "frees after a failure")
+	return r.Op == "release" && h.ticket != nil && (r.Fail == "" || s.bug == "frees after a failure")
+}
+
+// nextTicket returns the ticket of a detach or a handoff.
+func (s *subject) nextTicket(r clientdriver.Request, h *hold) *ticket.Ticket {
+	switch {
+	case h.ticket != nil && s.bug == "keeps its ticket":
+		return h.ticket
+	case h.ticket != nil && r.Op == "hand_off" && s.bug != "hands off with a new key":
+		return h.ticket.Next()
+	}
+	var specs []api.LockSpec
+	for _, l := range h.Locks {
+		specs = append(specs, map[string]api.LockSpec{
+			"": backend.Exclusive(l.Name), "shared": backend.Shared(l.Name),
+			"permits": backend.Permits(l.Name, l.Permits, l.Limit),
+		}[l.Mode])
+	}
+	return ticket.New(specs)
+}
+
+func presenting(op string, t *ticket.Ticket) fields {
+	var names []string
+	for _, spec := range t.Specs {
+		names = append(names, spec.Name)
+	}
+	return fields{"op": op, "names": names, "hold_key": t.Key, "stage": t.Stage}
 }
 
 func (s *subject) detach(r clientdriver.Request, h *hold) {
-	secret := make([]byte, 16)
-	_, _ = rand.Read(secret)
-	key, name := hex.EncodeToString(secret), h.Locks[0].Name
-	if s.bug == "keeps its ticket" {
-		key = cmp.Or(h.key, key)
-	}
-	request := fields{
-		"op": "detach", "grant": h.result.Grant, "name": name, "hold_key": key, "max_hold_ms": r.MaxHoldMillis,
-	}
+	t := s.nextTicket(r, h)
+	request := presenting("detach", t)
+	request["grant"], request["max_hold_ms"] = h.result.Grant, r.MaxHoldMillis
 	id := s.send(request, func(l line) {
 		if l.Status != "ok" {
 			h.ended = s.bug == "ends a refused grant"
@@ -66,18 +85,25 @@ func (s *subject) detach(r clientdriver.Request, h *hold) {
 			return
 		}
 		h.ended, h.detached = s.bug != "keeps a detached grant", true
-		ticket := "lockd1." + base64.RawURLEncoding.EncodeToString([]byte(name)) + "." + key
-		s.respond(clientdriver.Response{ID: r.ID, OK: true, Ticket: ticket})
+		fail := func() { s.respond(clientdriver.Response{ID: r.ID, Error: "failed", Message: t.Text()}) }
+		switch {
+		case r.Fail == "":
+			s.respond(clientdriver.Response{ID: r.ID, OK: true, Ticket: t.Text()})
+		case l.KeepsTicket && s.bug != "discards a later stage", s.bug == "keeps an unsent ticket":
+			fail()
+		default:
+			s.finishTicket(t, fail)
+		}
 	})
 	if r.WaitMillis > 0 {
 		time.AfterFunc(time.Duration(r.WaitMillis)*time.Millisecond, func() {
-			s.locked(func() { s.withdrawDetach(r, h, id, key) })
+			s.locked(func() { s.withdrawDetach(r, h, id, t) })
 		})
 	}
 }
 
 // withdrawDetach gives up on a detach, unless it has its response.
-func (s *subject) withdrawDetach(r clientdriver.Request, h *hold, id int64, key string) {
+func (s *subject) withdrawDetach(r clientdriver.Request, h *hold, id int64, t *ticket.Ticket) {
 	if s.pending[id] == nil {
 		return
 	}
@@ -89,7 +115,7 @@ func (s *subject) withdrawDetach(r clientdriver.Request, h *hold, id int64, key 
 	s.send(fields{"op": "abandon", "target": id}, func(l line) {
 		s.unsettled = 0
 		if l.Status == "ended" {
-			s.freeStranded(h.Locks, key)
+			s.finishTicket(t, func() {})
 		}
 	})
 	if s.bug != "only abandons a detach" {
@@ -98,12 +124,13 @@ func (s *subject) withdrawDetach(r clientdriver.Request, h *hold, id int64, key 
 	s.respond(clientdriver.Response{ID: r.ID, Error: "unavailable"})
 }
 
-// freeStranded frees the hold that a detach of an earlier session might have left.
-func (s *subject) freeStranded(locks []clientdriver.Lock, key string) {
-	salt := time.Now().Nanosecond()
-	s.send(fields{"op": "acquire", "locks": locks, "resume": true, "hold_key": key, "salt": salt}, func(l line) {
-		if l.Status == "ok" {
-			s.send(fields{"op": "release", "grant": l.Grant, "frees": true}, nil)
+// finishTicket ends a ticket, in as many sessions as that takes.
+func (s *subject) finishTicket(t *ticket.Ticket, done func()) {
+	s.send(presenting("finish", t), func(l line) {
+		if l.Status == "ended" && !s.closed {
+			s.finishTicket(t, done)
+		} else {
+			done()
 		}
 	})
 }

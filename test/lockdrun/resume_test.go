@@ -4,6 +4,7 @@ package lockdrun
 
 import (
 	"bytes"
+	"fmt"
 	"os/exec"
 	"strings"
 	"syscall"
@@ -65,4 +66,34 @@ func TestResumedLockOutlivesItsWorkers(t *testing.T) {
 	require.Equal(t, "the rest\n", last.Stdout.(*bytes.Buffer).String())
 	require.False(t, s.isHeld())
 	require.Equal(t, 66, codeOf(deliver("true")))
+}
+
+// The command succeeds, but no node learns of it before lockd run has to exit.
+//
+//fault:run-hides-that-lock-stays
+func TestSuccessWithoutFreeing(t *testing.T) {
+	kit.Large(t)
+	t.Parallel()
+	cluster := servers.StartLockd(t, 1)
+	s := newScene(t, cluster, row{})
+	grant, err := s.client.All(lockapi.Exclusive(s.name), lockapi.Permits("slots", 2, 3)).Acquire(t.Context())
+	require.NoError(t, err)
+	ticket, err := grant.Detach(t.Context(), time.Hour)
+	require.NoError(t, err)
+	run := func(script string) *exec.Cmd {
+		cmd := exec.CommandContext(t.Context(), cluster.Binary, "run", "--resume", "-", "--", "sh", "-c", script)
+		cmd.Dir, cmd.Env, cmd.Stdin = s.dir, account(t, cluster), strings.NewReader(ticket)
+		return cmd
+	}
+	node := cluster.Nodes[0].Latest()
+	worker := run(fmt.Sprintf(`echo "$LOCKD_GRANTS" >grants; kill -STOP %d`, node.PID()))
+	output, _ := worker.CombinedOutput()
+	node.Signal(syscall.SIGCONT)
+	require.Equal(t, 73, worker.ProcessState.ExitCode(), "%s", output)
+	require.Contains(t, s.read("grants"), `"mode":"permits","permits":2`)
+	require.Contains(t, string(output), "free it with lockd run --resume TICKET_FILE -- true")
+	kit.WaitFor(t, "that command frees the lock", func() bool {
+		_ = run("true").Run() // the node might still count the worker, or execute its release now
+		return !s.isHeld()
+	})
 }

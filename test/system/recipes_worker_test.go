@@ -25,7 +25,7 @@ import (
 )
 var ticket = os.Getenv("ticket")
 func work(ctx context.Context) error { fmt.Println("working"); return ctx.Err() }
-func enqueue(ticket string) error { fmt.Println(ticket); return nil }
+func enqueue(_ context.Context, ticket string) error { fmt.Println(ticket); return nil }
 func request(ctx context.Context) error {
 %s}
 func worker(ctx context.Context) error {

@@ -4,6 +4,7 @@ package system
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -61,7 +62,7 @@ func (l *library) finishResumed(t *testing.T, c *cluster) {
 	require.Empty(t, c.show("resumed/"+l.name).Holders, l.name)
 }
 
-// A lock that was detached in a cluster of the previous release outlasts the upgrade, its
+// A detached and a resumed lock of the previous release outlast the upgrade, a rollback, the
 // finalization, a restart of every node, and a restore.
 func TestUpgradeWithDetachedLock(t *testing.T) {
 	kit.Large(t)
@@ -72,25 +73,51 @@ func TestUpgradeWithDetachedLock(t *testing.T) {
 	data := c.storeSample(previous)
 	load := countWithCommands(t, "lockd://"+c.endpoints(), binary, previous)
 	web := c.openClient()
-	grant, err := web.Mutex("export").Acquire(ctx)
+	tickets, tokens := map[string]string{}, map[string]lockapi.Token{}
+	handOff := func(g *lockapi.Grant, failure error) error {
+		return g.HandOff(ctx, time.Hour, func(_ context.Context, ticket string) error {
+			if failure == nil {
+				tickets[g.Name], tokens[g.Name] = ticket, g.Token
+			}
+			return failure
+		})
+	}
+	for _, name := range []string{"detached", "resumed", "staged"} {
+		for _, failure := range []error{errors.New("the broker is down"), nil} { // the first frees the lock
+			grant, err := web.Mutex(name).TryAcquire(ctx)
+			require.NoError(t, err)
+			require.Equal(t, failure, handOff(grant, failure))
+		}
+	}
+	resumed, err := web.Resume(ctx, tickets["resumed"])
 	require.NoError(t, err)
-	ticket, err := grant.Detach(ctx, time.Hour)
+	staged, err := web.Resume(ctx, tickets["staged"])
 	require.NoError(t, err)
 	requireTaken := func(*node) {
-		_, err := web.Mutex("export").TryAcquire(ctx)
-		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
+		for name := range tickets {
+			_, err := web.Mutex(name).TryAcquire(ctx)
+			require.ErrorIs(t, err, lockapi.ErrNotAcquired)
+		}
+		c.requireResume(tickets["resumed"], exitNotAcquired)
 	}
-	c.roll(binary, load, data, requireTaken)
+	for _, program := range []string{binary, previous, binary} {
+		require.ErrorIs(t, handOff(staged, nil), lockapi.ErrUnsupported)
+		c.roll(program, load, data, requireTaken)
+	}
 	mustLockd(t, "upgrade", "finalize", "--endpoints", c.endpoints())
+	require.NoError(t, handOff(staged, nil))
+	_, err = web.Resume(ctx, tickets["staged"])
+	require.NoError(t, err)
 	c.roll(binary, load, data, requireTaken)
+	require.NoError(t, resumed.Check())
 	listing, err := exec.Command(previous, "ls", "--endpoints", c.endpoints()).CombinedOutput()
 	require.NoError(t, err, "%s", listing)
-	assert.Contains(t, string(listing), "export", "the previous release must still list it")
+	assert.Contains(t, string(listing), "staged", "the previous release must still list it")
 	load.stop()
-	require.NoError(t, web.Close(ctx))
 
 	backup := filepath.Join(t.TempDir(), "backup")
 	mustLockd(t, "snapshot", "save", backup, "--endpoints", c.endpoints())
+	require.NoError(t, web.Close(ctx))
 	for _, n := range c.nodes {
 		n.Kill()
 		require.NoError(t, os.RemoveAll(n.DataDir()))
@@ -99,15 +126,16 @@ func TestUpgradeWithDetachedLock(t *testing.T) {
 	mustLockd(t, "snapshot", "restore", backup, "--clients-stopped", "--endpoints", c.endpoints())
 
 	worker := c.openClient()
-	resumed, err := worker.Resume(ctx, ticket)
-	require.NoError(t, err)
-	assert.Greater(t, resumed.Token, grant.Token)
-	_, err = worker.Resume(ctx, ticket)
-	require.ErrorIs(t, err, lockapi.ErrNotAcquired)
-	require.NoError(t, resumed.Release(ctx))
-	_, err = worker.Resume(ctx, ticket)
-	require.ErrorIs(t, err, lockapi.ErrHoldEnded)
-	assert.Empty(t, c.show("export").Holders)
+	for name, ticket := range tickets {
+		grant, err := worker.Resume(ctx, ticket)
+		require.NoError(t, err, name)
+		assert.Greater(t, grant.Token, tokens[name])
+		assert.Len(t, c.show(name).Holders, 1)
+		c.requireResume(ticket, exitNotAcquired)
+		require.NoError(t, grant.Release(ctx))
+		c.requireResume(ticket, exitHoldEnded)
+		assert.Empty(t, c.show(name).Holders)
+	}
 }
 
 // openClient returns a Go client whose session outlasts the restarts of a slow host.

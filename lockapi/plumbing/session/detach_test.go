@@ -116,9 +116,6 @@ func TestUnsuitableGrantIsNotDetached(t *testing.T) {
 		twice := c.Mutex("twice").WithReentrantOwner("o")
 		outer := w.Acquire(twice)
 		for why, g := range map[string]*lockapi.Grant{
-			"shared":     w.Take(c.RWMutex("r").RAcquire),
-			"permits":    w.Take(sessiontest.PermitsOf(c.Semaphore("s", 1), 1)),
-			"several":    w.Take(c.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")).Acquire),
 			"min hold":   w.Acquire(c.Mutex("m").WithMinHold(time.Second)),
 			"re-entered": w.Acquire(twice),
 		} {
