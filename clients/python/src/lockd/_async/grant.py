@@ -133,7 +133,7 @@ class Grant(BaseGrant):
     ) -> T: ...
 
     async def hand_off(
-        self, enqueue: Callable[[str], object], *, max_hold: float, timeout: float | None = None
+        self, enqueue: Callable[[str], T], *, max_hold: float, timeout: float | None = None
     ) -> object:
         """Detaches the grant, calls `enqueue(ticket)`, and returns that function's result.
 
