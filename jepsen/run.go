@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -40,7 +41,11 @@ func RunLoad(ctx context.Context, load *workload.Load, o LoadOptions) *Result {
 	r.clients = load.Clients
 	r.Began = record.Began()
 	silent := errors.Is(err, workload.ErrNoResponse)
-	if err != nil && !silent {
+	if held, is := errors.AsType[*workload.HeldError](err); is && r.Operations > 0 {
+		found, _ := checker.LeftBehind(r.history, []checker.Leftover{{Name: held.Name, Holder: held.Holder}})
+		r.Verdict, r.Findings = Violated, append(describe(found), r.Findings...)
+		maps.Copy(r.Evidence, evidenceOf(found))
+	} else if err != nil && !silent {
 		r.Findings = slices.Insert(r.Findings, 0, err.Error())
 		if r.Operations > 0 {
 			r.Verdict = Violated

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen"
+	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
 )
@@ -44,6 +45,8 @@ type cluster struct {
 
 	nodeSessions bool // see testbed.Trial
 	longHolds    bool // see testbed.Trial
+	// keepsTickets means that a lock can outlive the clients, which check that themselves.
+	keepsTickets bool
 }
 
 // clients are the clients of a cluster.
@@ -122,6 +125,10 @@ func (c cluster) run(ctx context.Context, r *Run) (*jepsen.Result, error) {
 	}
 	if result.Verdict != jepsen.Violated { // which is final, and can leave a lock behind for good
 		t.CheckProgress(result.History(), result.Began)
+		if !c.keepsTickets && (len(t.Doubts) == 0 || len(t.Leftovers) > 0) {
+			found, _ := checker.LeftBehind(result.History(), t.Leftovers)
+			reportLeftBehind(result, found)
+		}
 	}
 	t.CheckNodes()
 	t.report(result)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen"
+	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/fleetbed"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
 )
@@ -58,6 +59,14 @@ func (f fleet) run(ctx context.Context, r *Run) (*jepsen.Result, error) {
 		"one cluster grants locks at a time, and survives while any replica runs",
 		"no replica crashes, or ceases to be ready",
 		"after each event, every replica is granted a lock again, and the voters are restored")
+	if len(t.Violations)+len(t.Doubts) == 0 { // otherwise the fleet might not have settled
+		if left, err := t.Leftovers(); err != nil {
+			r.Doubt("%v", err)
+		} else {
+			found, _ := checker.LeftBehind(nil, left)
+			reportLeftBehind(result, found)
+		}
+	}
 	for _, text := range t.Violations {
 		r.Violation("%s", text)
 	}

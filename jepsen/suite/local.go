@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen"
+	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/localbed"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
 	"github.com/lockd-io/lockd/test/kit/overlay"
@@ -64,6 +65,12 @@ func (l local) run(ctx context.Context, r *Run) (_ *jepsen.Result, err error) {
 		"a process keeps its locks exactly until it ends", "no process crashes, and no call hangs")
 	for _, text := range t.Violations {
 		r.Violation("%s", text)
+	}
+	if left, err := t.Leftovers(); err != nil {
+		r.Doubt("%v", err)
+	} else {
+		found, _ := checker.LeftBehind(t.History, left)
+		reportLeftBehind(result, found)
 	}
 	reportLocal(r, t, result)
 	return result, nil

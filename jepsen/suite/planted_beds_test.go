@@ -3,15 +3,20 @@
 package suite
 
 import (
+	"context"
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/internal/localbed"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/overlay"
+	"github.com/lockd-io/lockd/test/kit/revision"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
@@ -56,6 +61,39 @@ func TestPlantedLocal(t *testing.T) {
 		require.NoError(t, err)
 		return Options{Replace: programs{hostLocal: kit.Build(t, "../../"+hostLocal, "-overlay", description)}}
 	})
+}
+
+// lostSuccessCommit is release 0.2.0, whose clients lose a success if its session ends first.
+const lostSuccessCommit = "ed0eb4522fcd00b59cda84b5b5f56a0a6c9f56dd"
+
+// TestPlantedOldClients checks that the workload tickets finds the locks that the clients of 0.2.0
+// leave behind, and none when this tree's clients run the same jobs.
+func TestPlantedOldClients(t *testing.T) {
+	t.Parallel()
+	if *plantedPattern != "" || *rootless {
+		t.Skip("it plants no fault")
+	}
+	source, err := revision.Source(t.Context(), lostSuccessCommit)
+	require.NoError(t, err)
+	driver := filepath.Join(t.TempDir(), "godriver")
+	out, err := exec.CommandContext(t.Context(), "go", "build", "-C", source, "-o", driver, "./"+goDriver).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+
+	w := workloadNamed("tickets")
+	c := w.bed.(cluster)
+	c.clients = queuedJobs{basic: true}
+	c.disturb = func(ctx context.Context, t *trial) { wait.For(ctx, nil, t.Time) }
+	c.quiet = time.Nanosecond
+	w.bed = c
+	o := Options{Time: 45 * time.Second, Seed: 1, Nodes: 3, Lockd: servers.Program(t)}
+	require.Empty(t, symptom(t, w, o), "with this tree's clients")
+
+	o.Replace = programs{goDriver: driver, "clients": filepath.Join(source, "clients")}
+	shows := ""
+	for ; shows == "" && o.Seed <= 5; o.Seed++ {
+		shows = symptom(t, w, o)
+	}
+	require.Equal(t, "a lock was left behind", shows)
 }
 
 // plantInRows checks that each fault is caught by its workload just as the table has it, and that

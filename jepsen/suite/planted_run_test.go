@@ -144,6 +144,7 @@ func findingKinds() map[string]string {
 		"never given":              "a session released a grant that it never held",
 		"the lock was free":        "a free lock was refused",
 		"after all clients exited": "locks outlived their sessions",
+		"was left behind":          "a lock was left behind",
 		"before it was killed":     "a session expired early",
 		"a file is damaged":        "a process finds the log corrupt",
 		"state diverged from":      "two processes diverge",

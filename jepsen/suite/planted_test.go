@@ -62,7 +62,9 @@ func (p *plantedFault) durations() []time.Duration {
 		return slices.Repeat(all[2:3], 5)
 	case p.workload == "loss": // each run has time for one loss
 		return slices.Repeat(all[3:4], 8)
-	case p.faults != "", p.workload == "tickets": // whose processes take seconds to start on a busy host
+	case p.workload == "tickets": // a process takes seconds to start, and has a partition every 20 s
+		return append(all[2:], time.Minute, time.Minute)
+	case p.faults != "":
 		return all[2:]
 	case p.workload == "pauses": // pauses rarely hit a critical moment
 		return append(all[2:], time.Minute, time.Minute, time.Minute)

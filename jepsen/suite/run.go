@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
 )
@@ -136,6 +137,32 @@ func (r *Run) conclude(result *jepsen.Result) {
 		for _, draw := range r.drawings {
 			draw(page, result.Began)
 		}
+	}
+}
+
+// reportLeftBehind adds the check of the locks that remain after a run to its result.
+func reportLeftBehind(result *jepsen.Result, found []checker.Finding) {
+	const property = "no lock is left behind"
+	if !slices.Contains(result.Checked, property) {
+		result.Checked = append(result.Checked, property)
+	}
+	if len(found) == 0 {
+		return
+	}
+	if result.Evidence == nil {
+		result.Evidence = make(map[string][]int)
+	}
+	var lines []string
+	for _, f := range found {
+		lines = append(lines, f.String())
+		if len(f.Ops) > 0 {
+			result.Evidence[f.String()] = f.Ops
+		}
+	}
+	if result.Verdict == jepsen.Violated {
+		result.Findings = append(result.Findings, lines...)
+	} else { // a violation comes first
+		result.Verdict, result.Findings = jepsen.Violated, append(lines, result.Findings...)
 	}
 }
 

@@ -40,7 +40,7 @@ func Workloads() []Workload {
 		{"slew/oscillator", "lockd's own clients, while the nodes' raw clocks are fast",
 			append(slices.Clip(languages), needAMD64), slewOscillator()},
 		{"detach", "mixed, with locks that are detached and resumed", nil, detach()},
-		{"tickets", "Go, Python and JavaScript processes that detach and resume each other's locks", languages, tickets()},
+		{"tickets", "Go, Python and JavaScript processes that hand locks through a queue", languages, tickets()},
 		{"fleet", "replicas that embed lockd, while they are deployed, scaled and broken", rootAndSource, fleet{}},
 		{"local/mixed", "mixed, in processes that share a lock directory without a server", source, local{"mixed"}},
 		{"local/mutex", "only mutexes, in a lock directory", source, local{"mutex"}},

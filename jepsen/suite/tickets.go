@@ -35,8 +35,10 @@ func (t *trial) requireResumes(h history.History) {
 	}
 }
 
-// tickets has processes in every language detach and resume each other's locks.
-func tickets() cluster { return cluster{clients: queuedJobs{}, faults: commonFaults} }
+// tickets has processes in every language hand locks to each other.
+func tickets() cluster {
+	return cluster{clients: queuedJobs{}, faults: commonFaults, keepsTickets: true}
+}
 
 // driverOptions runs a driver on the clients' host. Options.Env can only add variables, so env
 // removes this host's own settings.
@@ -53,19 +55,35 @@ func (t *trial) driverOptions(command []string) clientdriver.Options {
 }
 
 // queuedJobs is a jobqueue.Queue, with a worker for each client library.
-type queuedJobs struct{}
+type queuedJobs struct {
+	basic bool // see jobqueue.Queue
+}
 
-func (queuedJobs) start(ctx context.Context, t *trial) (func() (*jepsen.Result, error), error) {
+func (j queuedJobs) start(ctx context.Context, t *trial) (func() (*jepsen.Result, error), error) {
 	driver, err := t.Build(ctx, goDriver)
 	if err != nil {
 		return nil, err
 	}
+	reader, err := t.Rig.Open("")
+	if err != nil {
+		return nil, err
+	}
+	t.Defer(reader.Close)
+	operator, err := t.Rig.Operator()
+	if err != nil {
+		return nil, err
+	}
+	t.Defer(func() error {
+		operator.Close()
+		return nil
+	})
 	library := func(name string, command ...string) jobqueue.Library {
 		return jobqueue.Library{Name: name, Driver: t.driverOptions(command)}
 	}
 	python := filepath.Join(t.Source("clients"), "python/tests/driver.py")
 	q := &jobqueue.Queue{
 		Endpoints: strings.Split(t.Rig.Endpoints(), ","), Seed: t.Seed, Record: history.NewRecorder(),
+		Host: t.Rig, Backend: reader, Operator: operator, Basic: j.basic,
 		Libraries: []jobqueue.Library{
 			library("Go", driver),
 			library("Python (threads)", "python3", "-B", python),
@@ -73,16 +91,17 @@ func (queuedJobs) start(ctx context.Context, t *trial) (func() (*jepsen.Result, 
 			library("JavaScript", "node", filepath.Join(t.Source("clients"), "javascript/test/driver.js")),
 		},
 	}
-	var counts map[jobqueue.Event]int
+	var outcome jobqueue.Outcome
 	stop := t.inBackground(func(ctx context.Context) (_ *jepsen.Result, err error) {
-		counts, err = q.Run(ctx)
+		outcome, err = q.Run(ctx)
 		return nil, err
 	})
 	return func() (*jepsen.Result, error) {
-		if _, err := stop(); err != nil {
+		_, err := stop()
+		if err != nil {
 			t.Doubt("the clients failed: %v", err)
 		}
-		facts, missing := jobqueue.Judge(counts, q.Libraries, t.Time)
+		facts, missing := q.Judge(outcome.Counts, t.Time)
 		for _, fact := range facts {
 			t.Fact("%s", fact)
 		}
@@ -91,6 +110,9 @@ func (queuedJobs) start(ctx context.Context, t *trial) (func() (*jepsen.Result, 
 		}
 		result := jepsen.Check(q.Record.History(), t.searchLimit())
 		result.Began = q.Record.Began()
+		if err == nil || len(outcome.LeftBehind) > 0 {
+			reportLeftBehind(result, outcome.LeftBehind)
+		}
 		return result, nil
 	}, nil
 }

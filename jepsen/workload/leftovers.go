@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -19,10 +20,21 @@ const silenceMin = 5 * time.Second
 // ErrNoResponse means that AwaitNoHolders could not tell whether the locks are free.
 var ErrNoResponse = errors.New("the service did not respond to the final check")
 
+// A HeldError is a lock that has outlived its clients.
+type HeldError struct {
+	Name   string
+	Holder history.Holder
+	After  time.Duration // since the clients exited, at least
+}
+
+func (e *HeldError) Error() string {
+	return fmt.Sprintf("session %d holds %q, %v after all clients exited", e.Holder.Session, e.Name, e.After)
+}
+
 // AwaitNoHolders waits, after Run, until the sessions that clients left open have expired and all
-// locks are free. The error names a lock that is still held after ten TTLs in which the service
-// responded. It is ErrNoResponse if an outage lasts for ten TTLs or until ctx ends, and at least
-// 5 s, or if no attempt got a response. Otherwise the end of ctx is not an error.
+// locks are free. The error is a *HeldError if a lock is still held after ten TTLs in which the
+// service responded. It is ErrNoResponse if an outage lasts for ten TTLs or until ctx ends, and at
+// least 5 s, or if no attempt got a response. Otherwise the end of ctx is not an error.
 func (l *Load) AwaitNoHolders(ctx context.Context) error {
 	limit := leftoverTTLs * l.TTL
 	ticker := time.NewTicker(l.TTL / leftoverTTLs)
@@ -39,10 +51,11 @@ func (l *Load) AwaitNoHolders(ctx context.Context) error {
 		case !known:
 			silent += elapsed
 			route++
-		case held == "":
+		case held == nil:
 			return nil
 		case responsive >= limit:
-			return fmt.Errorf("%s, %v after all clients exited", held, limit)
+			held.After = limit
+			return held
 		default:
 			responsive += min(elapsed, l.TTL) // a slow response can hide an outage
 			silent = 0
@@ -59,19 +72,20 @@ func (l *Load) AwaitNoHolders(ctx context.Context) error {
 }
 
 // findHeld returns a held lock, if any, and reports whether the service responded.
-func (l *Load) findHeld(ctx context.Context, b backend.Backend, timeout time.Duration) (held string, known bool) {
+func (l *Load) findHeld(ctx context.Context, b backend.Backend, timeout time.Duration) (_ *HeldError, known bool) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, name := range l.Names {
 		view, err := b.Inspect(ctx, backend.Query{Prefix: name.Name})
 		if err != nil {
-			return "", false
+			return nil, false
 		}
 		for _, lock := range view.Locks {
-			for _, h := range lock.Holders {
-				return fmt.Sprintf("session %d holds %q", h.Session, lock.Name), true
+			for _, h := range Holders(lock.Holders) {
+				h.Stage = l.tickets.firstStage(h.Owner)
+				return &HeldError{Name: lock.Name, Holder: h}, true
 			}
 		}
 	}
-	return "", true
+	return nil, true
 }

@@ -231,7 +231,7 @@ func (s *session) inspect(ctx context.Context) (alive bool) {
 		return true
 	}
 	if len(view.Locks) > 0 { // some services list only held locks
-		op.Holders, op.Value = c.load.holders(view.Locks[0].Holders), view.Locks[0].Stored.Value
+		op.Holders, op.Value = c.holders(view.Locks[0].Holders), view.Locks[0].Stored.Value
 	}
 	if view.Index != 0 {
 		op.At = &history.Position{Index: uint64(view.Index)}

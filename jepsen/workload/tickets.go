@@ -18,7 +18,7 @@ const ticketsKept = 4
 // A ticket resumes the parked grant of a stage. Only the stage is recorded.
 type ticket struct {
 	specs  []api.LockSpec
-	key    string    // as a command has it, which is also how listings show it
+	key    string
 	number api.Stage // among the tickets with its key
 	stage  uint64
 }
@@ -47,7 +47,7 @@ type tickets struct {
 	mu     sync.Mutex // guards the fields below
 	latest [ticketsKept]ticket
 	stages uint64
-	keys   map[string]uint64 // the first stage of each key
+	keys   map[string]uint64 // the first stage of each key, by the key's hash
 }
 
 // issue gives a ticket a new stage. Others can present it at once, and so race with its detach.
@@ -59,7 +59,7 @@ func (all *tickets) issue(t ticket) ticket {
 		all.keys = make(map[string]uint64)
 	}
 	if t.stage == 0 {
-		all.keys[t.key] = all.stages
+		all.keys[api.HashHoldKey(t.key)] = all.stages
 	}
 	t.stage = all.stages
 	all.latest[t.stage%ticketsKept] = t
@@ -151,11 +151,14 @@ func (s *session) finish(ctx context.Context, t ticket) (alive bool) {
 }
 
 // holders converts what an inspection saw. A history's parked grants have a stage, and no owner.
-func (l *Load) holders(views []api.HolderView) []history.Holder {
+func (c *client) holders(views []api.HolderView) []history.Holder {
 	all := Holders(views)
 	for i := range all {
-		if l.Detach && views[i].Session == api.ReservedSession {
-			all[i].Owner, all[i].Stage = "", l.tickets.firstStage(views[i].Owner)
+		if !c.load.Detach || views[i].Session != api.ReservedSession {
+			continue
+		}
+		if all[i].Owner, all[i].Stage = "", c.load.tickets.firstStage(views[i].Owner); all[i].Stage == 0 {
+			c.fail("a holder has neither a session nor a client's ticket: %q", views[i].Owner)
 		}
 	}
 	return all

@@ -2,6 +2,7 @@ package jobqueue
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/wait"
@@ -21,20 +22,22 @@ type attempt struct {
 	number  uint64
 	client  int // changes after an operation without a response
 	isBlock bool
+	locks   []history.LockSpec
 	stage   uint64 // that it resumes, or 0
 
 	grant *clientdriver.Grant
+	safe  int64 // the service cannot end the grant earlier, except at the client's request
 	valid int64 // the grant cannot have ended earlier
 }
 
 // newAttempt prepares an attempt in a random process. It returns nil once ctx has ended.
-func (q *Queue) newAttempt(ctx context.Context) *attempt {
+func (q *Queue) newAttempt(ctx context.Context, locks []history.LockSpec) *attempt {
 	p := q.anyProcess(ctx)
 	if p == nil {
 		return nil
 	}
 	n := q.numbers.Add(1)
-	return &attempt{queue: q, process: p, number: n, client: int(n), isBlock: q.oneIn(2)}
+	return &attempt{queue: q, process: p, number: n, client: int(n), isBlock: q.oneIn(2), locks: locks}
 }
 
 func (a *attempt) call(o history.Op) *history.Op {
@@ -53,16 +56,18 @@ func (a *attempt) recordLoss() {
 	a.queue.Record.Return(loss, history.Unknown, "")
 }
 
-// acquire sends a request for a lock, or with a ticket, and sets the grant if there is one. It
+// acquire sends a request for its locks, or with a ticket, and sets the grant if there is one. It
 // returns the code of a refusal, which is Unavailable if the outcome is unknown.
-func (a *attempt) acquire(ctx context.Context, name string, r clientdriver.Request) (code string) {
+func (a *attempt) acquire(ctx context.Context, r clientdriver.Request) (code string) {
 	q := a.queue
 	asked := history.Op{
-		Kind: history.Acquire, Wants: []history.LockSpec{{Name: name, Mode: history.Exclusive}},
-		Wait: r.WaitMillis * int64(time.Millisecond), Stage: a.stage,
+		Kind: history.Acquire, Wants: a.locks, Wait: r.WaitMillis * int64(time.Millisecond), Stage: a.stage,
 	}
 	o := a.call(asked)
 	a.valid = o.Call
+	if r.MaxHoldMillis == 0 {
+		a.safe = o.Call + int64(ttl/2) // the acquire renews its session
+	}
 	r.Op, r.Work = "acquire", a.isBlock
 	call := a.process.Send(r)
 	if a.stage != 0 && q.oneIn(40) {
@@ -87,8 +92,11 @@ func (a *attempt) acquire(ctx context.Context, name string, r clientdriver.Reque
 		q.expect(a.process, err)
 		a.recordUnknown(o)
 		a.recordLoss()
-		q.awaitService(ctx, name)
+		q.awaitService(ctx, a.locks[0].Name)
 		return history.Unavailable
+	}
+	if o.Code != history.Timeout { // which a library can report by itself
+		a.process.debts.noteServed(o)
 	}
 	if o.Return-o.Call > int64(ttl/2) {
 		a.recordUndelivered(asked, o.Call)
@@ -122,64 +130,154 @@ func (a *attempt) work(ctx context.Context, lasts time.Duration) {
 	}
 }
 
-// succeed releases the grant, or makes its block return. Both free a hold that it has resumed.
-func (a *attempt) succeed(ctx context.Context) {
+// succeed releases the grant, or makes its block return. Both free the locks that it has resumed.
+// It reports whether the library has accepted that, so that a queue would not redeliver the job.
+func (a *attempt) succeed(ctx context.Context) bool {
 	o := a.call(history.Op{Kind: history.Release, Frees: a.stage != 0})
 	ok, err := a.grant.Release(ctx)
 	a.queue.expect(a.process, err)
 	ok = ok && !a.process.disturbed.Load() // a close might have released it first
-	if ok && !a.isBlock {                  // a block has its own result, even if its release is not confirmed
+	// A block has its own result, even if its release is not confirmed. After a while, a resumed grant
+	// might have ended, and a finish have taken the place of its release.
+	if ok && !a.isBlock && (a.stage == 0 || a.queue.Record.Now() < a.safe) {
 		a.queue.Record.Return(o, history.OK, "")
-		return
+		return true
 	}
 	if ok {
 		a.valid = o.Call + 1 // the search tries the release first, which is nearly always right
 	}
-	a.recordUnknown(o)
+	a.recordUnconfirmed(o)
+	return ok
+}
+
+// recordUnconfirmed records a release that might have failed. The library then finishes its ticket.
+func (a *attempt) recordUnconfirmed(release *history.Op) {
+	a.recordUnknown(release)
 	a.recordLoss()
+	if !release.Frees {
+		return
+	}
+	finish := a.newFinish()
+	finish.Call = release.Call + 2
+	a.recordUnknown(finish)
+	a.process.debts.add(a.number)
+}
+
+func (a *attempt) newFinish() *history.Op {
+	return a.queue.Record.Call(history.Op{
+		Kind: history.Finish, Client: a.client, Session: a.number, Wants: a.locks, Stage: a.stage,
+	})
+}
+
+// discard discards the ticket of the attempt's stage, and reports whether the service has confirmed it.
+func (a *attempt) discard(ctx context.Context, ticket string) bool {
+	o := a.newFinish()
+	response, err := a.process.Send(clientdriver.Request{Op: "discard", Ticket: ticket}).Wait(ctx)
+	a.queue.expect(a.process, err)
+	if !response.OK {
+		a.recordUnknown(o)
+		a.queue.awaitService(ctx, a.locks[0].Name)
+		return false
+	}
+	a.queue.Record.Return(o, history.OK, "")
+	return true
+}
+
+// revoke has an operator revoke the grant of a block, which then fails. It reports whether the
+// service has confirmed that.
+func (a *attempt) revoke(ctx context.Context) bool {
+	o := a.call(history.Op{Kind: history.Loss, Frees: true})
+	i := a.queue.draw(len(a.locks))
+	isRevoked := a.queue.revoke(ctx, a.locks[i].Name, uint64(a.grant.Tokens[i]))
+	if isRevoked {
+		a.queue.Record.Return(o, history.OK, "")
+	} else {
+		a.recordUnknown(o)
+	}
+	a.fail(ctx)
+	return isRevoked
 }
 
 // fail makes the grant's block fail. That must end no more than the loss of the grant would.
 func (a *attempt) fail(ctx context.Context) {
-	_, err := a.process.Send(clientdriver.Request{Op: "release", Grant: a.grant.ID, Fail: "the export failed"}).Wait(ctx)
-	a.queue.expect(a.process, err)
+	a.raise(ctx)
 	a.recordLoss()
 }
 
-// detach detaches the grant, and ends its block. It returns the message to enqueue, or nil.
-func (a *attempt) detach(ctx context.Context, name string, maxHold time.Duration) *message {
+func (a *attempt) raise(ctx context.Context) {
+	_, err := a.process.Send(clientdriver.Request{Op: "release", Grant: a.grant.ID, Fail: "the export failed"}).Wait(ctx)
+	a.queue.expect(a.process, err)
+}
+
+// detach detaches the grant or hands it off, and ends its block. It returns the message to enqueue,
+// or nil and whether that is because the enqueue has failed.
+func (a *attempt) detach(ctx context.Context, maxHold time.Duration) (m *message, enqueueFailed bool) {
 	q := a.queue
 	r := clientdriver.Request{Op: "detach", Grant: a.grant.ID, MaxHoldMillis: maxHold.Milliseconds()}
+	asked := history.Op{
+		Kind: history.Detach, Stage: q.stages.Add(1), MaxHold: r.MaxHoldMillis * int64(time.Millisecond), Parks: true,
+	}
+	if !q.Basic && !q.oneIn(4) {
+		r.Op, asked.Follows = "hand_off", a.stage
+		if q.oneIn(4) {
+			r.Fail = "the broker is down"
+		}
+	}
 	if q.oneIn(25) {
 		r.WaitMillis = 1 // it often gives up while the command is on its way
 	}
-	o := a.call(history.Op{
-		Kind: history.Detach, Stage: q.stages.Add(1), MaxHold: r.MaxHoldMillis * int64(time.Millisecond), Parks: true,
-	})
+	o := a.call(asked)
 	response, err := a.process.Send(r).Wait(ctx)
-	q.expect(a.process, err)
-	if response.OK {
+	if failure, is := errors.AsType[*clientdriver.Error](err); is && failure.Code == "failed" && r.Fail != "" {
 		q.Record.Return(o, history.OK, "")
-		_, err := a.grant.Release(ctx) // it must do nothing, so it is not in the history
-		q.expect(a.process, err)
-		return &message{
-			name: name, ticket: response.Ticket, stage: o.Stage, from: a.process.library, isSecond: a.stage != 0,
-			expiry: o.Call + o.MaxHold,
-		}
+		q.noteTicket(failure.Message, o.Stage)
+		a.recordWithdrawal(o)
+		a.leaveDetached(ctx, true)
+		return nil, true
 	}
-	q.count(Event{kind: unknownDetach})
-	a.recordUnknown(o)
-	withdrawal := q.Record.Call(history.Op{Kind: history.Lapse, Client: o.Client, Stage: o.Stage})
-	withdrawal.Call = o.Call
-	q.Record.Return(withdrawal, history.Unknown, "")
+	q.expect(a.process, err)
+	if !response.OK {
+		a.abandonDetach(ctx, o)
+		return nil, false
+	}
+	q.Record.Return(o, history.OK, "")
+	q.noteTicket(response.Ticket, o.Stage)
+	a.leaveDetached(ctx, false)
+	return &message{
+		locks: a.locks, ticket: response.Ticket, stage: o.Stage, from: a.process.library, isHandoff: o.Follows != 0,
+		expiry: o.Call + o.MaxHold,
+	}, false
+}
+
+// leaveDetached releases a detached grant. That must do nothing, so it is not in the history.
+func (a *attempt) leaveDetached(ctx context.Context, fails bool) {
+	if fails && a.isBlock {
+		a.raise(ctx)
+		return
+	}
+	_, err := a.grant.Release(ctx)
+	a.queue.expect(a.process, err)
+}
+
+// recordWithdrawal records that the library must end the ticket of a detach, which no queue has.
+func (a *attempt) recordWithdrawal(detach *history.Op) {
+	o := a.queue.Record.Call(history.Op{Kind: history.Lapse, Client: detach.Client, Stage: detach.Stage, Withdrawn: true})
+	o.Call = detach.Call
+	a.queue.Record.Return(o, history.Unknown, "")
+	a.process.debts.add(a.number)
+}
+
+// abandonDetach ends the grant of a detach whose outcome is unknown.
+func (a *attempt) abandonDetach(ctx context.Context, detach *history.Op) {
+	a.queue.count(Event{kind: unknownDetach})
+	a.recordUnknown(detach)
+	a.recordWithdrawal(detach)
 	if a.isBlock {
 		a.fail(ctx)
-		return nil
+		return
 	}
 	release := a.call(history.Op{Kind: history.Release, Frees: a.stage != 0}) // a refusal has kept the grant
-	_, err = a.grant.Release(ctx)
-	q.expect(a.process, err)
-	a.recordUnknown(release)
-	a.recordLoss()
-	return nil
+	_, err := a.grant.Release(ctx)
+	a.queue.expect(a.process, err)
+	a.recordUnconfirmed(release)
 }

@@ -16,25 +16,32 @@ import (
 )
 
 func TestJudgeRequiresEachEvent(t *testing.T) {
-	libraries := []Library{{Name: "a"}, {Name: "b"}}
+	q := &Queue{Libraries: []Library{{Name: "a"}, {Name: "b"}}}
 	required := []Event{
 		{handoff, "a", "a"}, {handoff, "a", "b"}, {handoff, "b", "a"}, {handoff, "b", "b"},
-		{freedByBlock, "a", ""}, {freedByBlock, "b", ""}, {afterFailure, "a", ""}, {afterFailure, "b", ""},
 		{kind: afterKill}, {kind: duplicateBusy}, {kind: duplicateEnded}, {kind: secondStage}, {kind: oldTicket},
-		{kind: contenderLost},
+		{kind: contenderLost}, {kind: revocation}, {kind: afterEnqueue},
+	}
+	for _, l := range q.Libraries {
+		for _, kind := range []eventKind{freedByBlock, afterFailure, handedOffStage, failedEnqueue, discard, partitioned} {
+			required = append(required, Event{kind: kind, from: l.Name})
+		}
+		for _, kind := range []grantKind{mutexes, readLocks, permits, sets} {
+			required = append(required, Event{resumedKind, string(kind), l.Name})
+		}
 	}
 	counts := make(map[Event]int)
-	_, missing := Judge(counts, libraries, time.Second)
+	_, missing := q.Judge(counts, time.Second)
 	assert.Len(t, missing, len(required), "even the shortest run needs one of each")
 	for _, e := range required {
 		counts[e] = 10
 	}
-	facts, missing := Judge(counts, libraries, 10*time.Minute)
+	facts, missing := q.Judge(counts, 10*time.Minute)
 	assert.Empty(t, missing)
 	assert.Contains(t, facts, "handoffs from a: 10 to a; 10 to b")
 
 	counts[Event{handoff, "b", "a"}]--
-	_, missing = Judge(counts, libraries, 10*time.Minute)
+	_, missing = q.Judge(counts, 10*time.Minute)
 	assert.Equal(t, []string{"9 handoffs from b to a, want at least 10"}, missing)
 }
 

@@ -12,8 +12,12 @@ import (
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
-// calm is the mean time for which a process works before a fault can hit it.
-const calm = 8 * time.Second
+const (
+	// calm is the mean time for which a process works before a fault can hit it.
+	calm = 5 * time.Second
+	// partitionTime outlasts a session, unless the service has an outage meanwhile.
+	partitionTime = 7 * ttl / 4
+)
 
 // A worker runs one process of a library after another.
 type worker struct {
@@ -26,9 +30,11 @@ type worker struct {
 type process struct {
 	*clientdriver.Process
 	library string
+	link    *link
+	debts   debts
 	// doomed offers the kind of the process's fault, once it is due, to a job that it has resumed.
 	doomed chan eventKind
-	// disturbed is set before the fault, which then explains any error.
+	// disturbed is set before the fault that ends the process, which then explains any error.
 	disturbed atomic.Bool
 }
 
@@ -43,34 +49,63 @@ func (w *worker) supervise(ctx context.Context) {
 	}
 }
 
-// run runs a process until it has suffered a fault, or ctx ends.
+// run runs a process until it has suffered a partition and then a fault, or ctx ends.
 func (w *worker) run(ctx context.Context, fault eventKind) error {
-	driver, err := clientdriver.Start(w.Driver)
+	q := w.queue
+	connected, disconnect := context.WithCancel(ctx)
+	defer disconnect()
+	link, err := newLink(connected, q.Host, q.Endpoints)
+	if err != nil {
+		return err
+	}
+	options := w.Driver
+	options.Env = append(slices.Clip(options.Env), "LOCKD_ENDPOINTS_ONLY=true") // or it would bypass its link
+	driver, err := clientdriver.Start(options)
 	if err != nil {
 		return err
 	}
 	defer driver.Kill()
-	features, err := driver.Connect(ctx, w.queue.Endpoints, ttl)
+	features, err := driver.Connect(ctx, link.addresses, ttl)
 	if err != nil {
 		return err
 	}
 	if !slices.Contains(features, "detach") {
 		return errors.New("its driver lacks the feature detach")
 	}
-	p := &process{Process: driver, library: w.Name, doomed: make(chan eventKind)}
-	due := time.After(calm/2 + w.queue.upTo(calm))
-	var doomed chan eventKind
+	p := &process{
+		Process: driver, library: w.Name, link: link, debts: debts{record: q.Record}, doomed: make(chan eventKind),
+	}
+	if !w.serve(ctx, p, partitioned, 0) {
+		return p.Err()
+	}
+	wait.For(ctx, nil, partitionTime) // the job has cut the link
+	// The kill would excuse a success that the partition has swallowed, so it waits until that is due.
+	if !w.serve(ctx, p, fault, q.Record.Now()) {
+		return p.Err()
+	}
+	err = p.suffer(ctx, fault)
+	driver.Kill()
+	p.debts.noteKill()
+	return err
+}
+
+// serve offers the process to jobs, and reports whether one has accepted its fault. It offers that
+// after a calm, and once the debts from before a time are due.
+func (w *worker) serve(ctx context.Context, p *process, fault eventKind, dueUpTo int64) bool {
+	calmUntil := time.Now().Add(calm/2 + w.queue.upTo(calm))
 	for {
+		var doomed chan eventKind
+		if time.Now().After(calmUntil) && p.debts.areDueUpTo(dueUpTo) {
+			doomed = p.doomed
+		}
 		select {
 		case w.serving <- p:
-		case <-due:
-			doomed = p.doomed
 		case doomed <- fault:
-			return p.suffer(ctx, fault)
+			return true
 		case <-p.Done():
-			return p.Err()
+			return false
 		case <-ctx.Done():
-			return nil
+			return false
 		}
 	}
 }

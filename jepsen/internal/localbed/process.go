@@ -4,6 +4,8 @@ package localbed
 
 import (
 	"bytes"
+	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,6 +14,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/checker"
+	"github.com/lockd-io/lockd/jepsen/internal/leftover"
 )
 
 // A process runs clients, and writes their history to a file.
@@ -48,6 +52,23 @@ func (t *Trial) start(slot int) error {
 	}()
 	t.running[slot] = p
 	return nil
+}
+
+// Leftovers returns the holders that remain after Run, as one more process reads them.
+func (t *Trial) Leftovers() (left []checker.Leftover, err error) {
+	ctx, done := context.WithTimeout(context.Background(), 2*callTimeout)
+	defer done()
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, t.Program, "-dir", t.Locks, "-ttl", ttl.String(), "-leftovers")
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err == nil {
+		err = json.Unmarshal(out, &left)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w: %s", leftover.ErrUnread, err, bytes.TrimSpace(stderr.Bytes()))
+	}
+	return left, nil
 }
 
 func (p *process) name() string { return fmt.Sprint("process ", p.number) }

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/test/kit/launcher"
@@ -219,13 +220,38 @@ func (r *Rig) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return r.net.Hosts[0].Dial(ctx, address)
 }
 
-// Open returns a backend on the clients' host. It stays on the node at an address while that works,
-// or follows the leader if the address is "". The caller must close it before the rig.
-func (r *Rig) Open(address string) (backend.Backend, error) {
-	o := remote.Options{Spread: address != "", Dial: r.Dial}
+// Listen listens on a free port of the loopback address of the clients' host.
+func (r *Rig) Listen() (l net.Listener, err error) {
+	listen := func() error {
+		l, err = net.Listen("tcp", "127.0.0.1:0")
+		return err
+	}
+	if r.rootless {
+		err = listen()
+	} else {
+		err = r.net.Hosts[0].Enter(listen)
+	}
+	return l, err
+}
+
+// Operator returns an operator's client on the clients' host. The caller must close it.
+func (r *Rig) Operator() (*operator.Client, error) {
+	return operator.Open(strings.Split(r.Endpoints(), ","), r.clientOptions())
+}
+
+func (r *Rig) clientOptions() remote.Options {
+	o := remote.Options{Dial: r.Dial}
 	if r.trust != nil {
 		o.TLS = r.trust.client
 	}
+	return o
+}
+
+// Open returns a backend on the clients' host. It stays on the node at an address while that works,
+// or follows the leader if the address is "". The caller must close it before the rig.
+func (r *Rig) Open(address string) (backend.Backend, error) {
+	o := r.clientOptions()
+	o.Spread = address != ""
 	b, err := remote.Open(strings.Split(cmp.Or(address, r.Endpoints()), ","), o)
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/checker"
 )
 
 // ShortLog returns flags with which a node needs a snapshot after a few seconds of absence.
@@ -31,7 +32,9 @@ type Trial struct {
 	Events     []Event
 	Broken     bool     // the cluster has not recovered from the last event
 	Violations []string // guarantees that the cluster has broken
-	Doubts     []string // reasons why the trial cannot pass even without a violation
+	// Leftovers are the holders that have outlived the clients by over a minute.
+	Leftovers []checker.Leftover
+	Doubts    []string // reasons why the trial cannot pass even without a violation
 
 	timeline Timeline
 	compared int // node states
@@ -85,7 +88,8 @@ func (t *Trial) Recover() {
 }
 
 // CheckProgress checks that every node still serves, and that the clients' history, whose time 0 is
-// began, is evidence for a pass. The clients must have exited. It finds only doubts.
+// began, is evidence for a pass. The clients must have exited. It finds doubts,
+// and Leftovers.
 func (t *Trial) CheckProgress(h history.History, began time.Time) {
 	t.checkEvidence(h, began)
 	if !t.Broken {

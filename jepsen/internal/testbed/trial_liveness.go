@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
+	"github.com/lockd-io/lockd/jepsen/internal/leftover"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
 )
 
@@ -38,9 +39,22 @@ func (t *Trial) checkLiveness() {
 		for !t.isIdle(ctx, n) {
 			if !wait.For(ctx, nil, 100*time.Millisecond) {
 				t.doubt("locks, waiters or sessions remain on %s after their clients exited", n.ID)
+				t.readLeftovers()
 				return
 			}
 		}
+	}
+}
+
+// readLeftovers finds the holders that remain although the cluster responds, which no stall explains.
+func (t *Trial) readLeftovers() {
+	b, err := t.Rig.Open("")
+	if err == nil {
+		defer b.Close()
+		t.Leftovers, err = leftover.Await(context.Background(), b, idleTimeout/2, leftover.None)
+	}
+	if err != nil {
+		t.doubt("%v", err)
 	}
 }
 

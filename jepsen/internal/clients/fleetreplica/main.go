@@ -3,7 +3,8 @@
 //
 // It prints a history.ReplicaState repeatedly until it is ready, after each grant of its own lock,
 // and on SIGHUP. It appends its holds of the contended locks to the file -holds. On SIGALRM, it
-// stores a log segment's worth of values. On SIGTERM, it leaves the fleet.
+// stores a log segment's worth of values. On SIGUSR1, it reports all holders. On SIGTERM, it leaves
+// the fleet.
 package main
 
 import (
@@ -78,6 +79,8 @@ func (r *replica) run() (err error) {
 	signal.Notify(hangups, syscall.SIGHUP)
 	floods := make(chan os.Signal, 1)
 	signal.Notify(floods, syscall.SIGALRM)
+	listings := make(chan os.Signal, 1)
+	signal.Notify(listings, syscall.SIGUSR1)
 	r.Replica, err = fleet.Open(ctx, fleet.Config{
 		Join: strings.Split(os.Getenv("LOCKD_PEERS"), ","), Key: []byte(os.Getenv("LOCKD_FLEET_KEY")),
 		MinReplicas: 1, // so that the other rules alone must prevent a second cluster
@@ -100,6 +103,8 @@ func (r *replica) run() (err error) {
 		r.report(r.state(ctx))
 		select {
 		case <-hangups:
+		case <-listings:
+			load.Go(func() { r.reportListing(ctx) })
 		case <-floods:
 			for i := range flooders {
 				load.Go(func() { r.flood(ctx, fmt.Sprint("flood/", i)) })
@@ -143,6 +148,22 @@ func (r *replica) reportStart(ctx context.Context) {
 		ready = r.Ready() == nil
 		r.report(r.state(ctx))
 	}
+}
+
+// reportListing reports the holders of all locks, unless it cannot read them.
+func (r *replica) reportListing(ctx context.Context) {
+	listing := make(map[string][]history.Holder)
+	for lock, err := range r.Client().List(ctx, "") {
+		if err != nil {
+			return
+		}
+		for _, h := range lock.Holders {
+			listing[lock.Name] = append(listing[lock.Name], history.Holder{Session: uint64(h.Session), Token: uint64(h.Token)})
+		}
+	}
+	s := r.state(ctx)
+	s.Listing = listing
+	r.report(s)
 }
 
 // flood stores values until every member has needed a new log segment. A member does not notice a

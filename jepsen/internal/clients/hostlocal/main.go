@@ -5,6 +5,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/leftover"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -33,11 +35,32 @@ func main() {
 	flag.IntVar(&load.Clients, "clients", 1, "number of clients")
 	flag.DurationVar(&load.TTL, "ttl", time.Second, "how long a paused waiter keeps a grant")
 	flag.Uint64Var(&load.Seed, "seed", 1, "random seed")
+	lists := flag.Bool("leftovers", false, "run no clients, and print the holders that remain as JSON")
 	flag.Parse()
-	if err := run(*dir, *kind, &load); err != nil {
+	var err error
+	if *lists {
+		err = printLeftovers(*dir, 10*load.TTL)
+	} else {
+		err = run(*dir, *kind, &load)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "localclients:", err)
 		os.Exit(1)
 	}
+}
+
+func printLeftovers(dir string, patience time.Duration) error {
+	ctx := context.Background()
+	b, err := backend.Open(ctx, "local://"+dir)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	left, err := leftover.Await(ctx, b, patience, leftover.None)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(os.Stdout).Encode(left)
 }
 
 // run runs the clients until SIGTERM and writes their history to standard output. All processes
