@@ -7,6 +7,7 @@ export * from '../../bin/_api/types/testing.js';
 export { AcquireOptions } from '../../bin/_api/types/acquire.js';
 export { LockOptions } from '../../bin/_api/types/client.js';
 export { DetachOptions } from '../../bin/_api/types/detach.js';
+export { DiscardOptions } from '../../bin/_api/types/discard.js';
 export { RecordedRun } from '../../bin/_api/types/fake/jobs.js';
 export { Grant } from '../../bin/_api/types/grant.js';
 export { JobFunction, JobOptions, ScheduledGrant } from '../../bin/_api/types/job.js';

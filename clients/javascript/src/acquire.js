@@ -17,6 +17,7 @@ const { validateDuration, validateOptions, validateSignal } = require('./validat
 /** @import { AcquireCommand, JobSpec, LockSpec, Result } from './protocol.js' */
 /** @import { Session } from './session.js' */
 /** @import { Report } from './settings.js' */
+/** @import { Ticket } from './ticket.js' */
 
 /**
  * @typedef {object} AcquireOptions
@@ -40,7 +41,7 @@ const { validateDuration, validateOptions, validateSignal } = require('./validat
  * @property {string} [candidate] Makes the acquire a campaign.
  * @property {() => JobSpec} [job] Makes the grant a run of a job. It is called for each request.
  * @property {boolean} [isTick] Whether that job has a schedule.
- * @property {string} [holdKey] A ticket's key, which makes the acquire a resume.
+ * @property {Ticket} [ticket] Makes the acquire a resume.
  */
 
 /**
@@ -69,8 +70,8 @@ const ALREADY_LEADING = {
 const HOLD_ENDED = {
   status: 'hold_ended',
   error:
-    'the hold has ended: it was freed, detached again or revoked, or it expired; this does not ' +
-    'prove that the work was done',
+    'the hold has ended: it was freed, discarded, passed on or revoked, or it expired; this does ' +
+    'not prove that the work was done',
 };
 
 const RESUMED_BY_ANOTHER = 'another worker has resumed it: retry later';
@@ -159,7 +160,7 @@ class Acquisition {
           throw errorOf(this.#explain(result));
         }
         outcome = result.status === 'bad_tick' ? 'failed' : 'not_acquired';
-        return this.#target.holdKey ? { ...result, error: RESUMED_BY_ANOTHER } : result;
+        return this.#target.ticket ? { ...result, error: RESUMED_BY_ANOTHER } : result;
       }
       if (!this.#outerLoss) {
         throw this.#signal?.reason;
@@ -181,7 +182,7 @@ class Acquisition {
 
   /** @param {Result} result */
   #explain(result) {
-    const hasEnded = this.#target.holdKey && isFromNode(result) && result.status === 'not_held';
+    const hasEnded = this.#target.ticket && isFromNode(result) && result.status === 'not_held';
     const failure = hasEnded ? HOLD_ENDED : result;
     const mightBeChain = failure.status === 'deadlock' && this.#core.chain.length > 0;
     const advice = mightBeChain ? `; ${CHAIN_ADVICE}` : '';
@@ -200,7 +201,7 @@ class Acquisition {
    * @returns {AcquireCommand}
    */
   #command(session) {
-    const { locks, maxHold, minHold, who, why, candidate, job, holdKey } = this.#target;
+    const { locks, maxHold, minHold, who, why, candidate, job, ticket } = this.#target;
     const within = this.#within.filter(hold => session.holds.has(hold)).map(({ id }) => id);
     within.unshift(...this.#core.chain);
     return {
@@ -215,8 +216,7 @@ class Acquisition {
       why,
       within: within.length > 0 ? within.slice(-LIMITS.within) : undefined,
       job: job?.(),
-      resume: holdKey ? true : undefined,
-      hold_key: holdKey,
+      ...ticket?.resumeFields(),
     };
   }
 
@@ -279,7 +279,7 @@ class Acquisition {
    * @param {Use} use
    */
   #deliver(session, hold, use) {
-    const grant = new Grant(session, hold, this.#core.work);
+    const grant = new Grant(session, hold, this.#core);
     hold.isDelivered = true;
     hold.within = this.#within;
     hold.noteCheck(false);

@@ -23,6 +23,8 @@ const { warn } = require('./runtime.js');
  * @property {readonly Hold[]} [within] The enclosing holds, if the call is part of an acquire.
  * @property {() => void} [onQueued] Called if an acquire has to wait in the lock's queue.
  * @property {readonly LockSpec[]} [released] Makes the call a background release of these locks.
+ * @property {(result: Result) => void} [onEnd] Gets the last result of a release, or of the abandon
+ *   of a detach, even after the caller has given up: a node's response, or the session's end.
  */
 
 /**

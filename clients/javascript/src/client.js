@@ -3,13 +3,16 @@
 const { BridgeNetwork } = require('./bridge.js');
 const { resolveConfig } = require('./config.js');
 const { Core, kNetwork } = require('./core.js');
+const { discard } = require('./discard.js');
 const { InvalidError } = require('./errors.js');
 const { Job } = require('./job.js');
 const { Election, Lock, RWLock } = require('./lock.js');
 const { SocketNetwork } = require('./network.js');
 const { LIMITS } = require('./protocol.js');
+const { errorOf } = require('./results.js');
 const { Resumption } = require('./resume.js');
 const { settingsOf } = require('./settings.js');
+const { Ticket } = require('./ticket.js');
 const {
   validateCount,
   validateDuration,
@@ -19,6 +22,7 @@ const {
 } = require('./validate.js');
 
 /** @import { Target } from './acquire.js' */
+/** @import { DiscardOptions } from './discard.js' */
 /** @import { Grant } from './grant.js' */
 /** @import { JobFunction, JobOptions, ScheduledGrant } from './job.js' */
 /** @import { LockSpec } from './protocol.js' */
@@ -151,16 +155,40 @@ class Client {
   }
 
   /**
-   * Returns the lock that a ticket hands over, for a worker to take: see `grant.detach`. The client
-   * needs the right to acquire the lock, but not the identity of the one that detached it.
+   * Returns the locks that a ticket hands over, for a worker to take: see `grant.handOff`. The
+   * client needs the right to acquire each, but not the identity of the one that detached them.
    * @example
    * await client.resume(message.ticket).run(grant => exportAll(grant.token));
    * @param {string} ticket Surrounding white space is ignored.
+   * @param {Pick<LockOptions, 'maxHold'>} [options] `maxHold` limits each worker's grant, and needs
+   *   feature level 3. When it ends, the locks stay held for a redelivery.
    * @returns {Resumption}
    * @throws {InvalidError} The ticket is malformed.
    */
-  resume(ticket) {
-    return new Resumption(this.#core, ticket);
+  resume(ticket, options = {}) {
+    const parsed = Ticket.parse(ticket);
+    const terms = this.#terms(validateOptions(options, ['maxHold']));
+    return new Resumption(this.#core, { locks: parsed.locks, ticket: parsed, ...terms });
+  }
+
+  /**
+   * Frees a ticket's locks, for a job that the queue has given up. It never ends running work: a
+   * worker that has resumed the ticket keeps the locks, and any end of its grant frees them. At
+   * feature level 2, the discard has to wait for that end.
+   * @example
+   * await client.discard(deadLetter.ticket);
+   * @param {string} ticket Surrounding white space is ignored.
+   * @param {DiscardOptions} [options]
+   * @returns {Promise<void>} Resolves when nothing is left to do, also if the ticket had ended.
+   * @throws {InvalidError} The ticket is malformed.
+   * @throws {UnavailableError} The outcome is unknown. The client keeps trying in the background,
+   *   until it is closed.
+   * @throws {ForbiddenError} The client lacks the right to acquire one of the locks.
+   * @throws {UnsupportedError} The backend has no tickets: it is redis:// or etcd://.
+   * @throws {ClosedError} The client was closed before the call, or before the confirmation.
+   */
+  discard(ticket, options = {}) {
+    return discard(this.#core.acting(), ticket, options);
   }
 
   /**
@@ -192,17 +220,40 @@ class Client {
   }
 
   /**
-   * Ends all grants, and rejects pending and later calls with ClosedError. It never rejects itself:
-   * if no node responds within the client's timeout, the locks stay held for up to the TTL.
+   * Ends all grants, and rejects pending and later calls with ClosedError. If no node responds
+   * within the client's timeout, the locks stay held for up to the TTL.
    *
    * While work runs under `run`, a job or `await using`, it only aborts that work's signals. All
    * grants stay valid until the last work has returned, and acquires `within` it continue.
    * It waits for functions for up to the client's timeout, unless one of them awaits this call,
    * but not for `await using` blocks. The last work then settles after the locks are released.
+   *
+   * It also waits, for up to a TTL, until the cluster has confirmed the end of each ticket whose
+   * work has succeeded or that was discarded. So does the end of the event loop, but not
+   * `process.exit`. All three warn of a lock that might stay held for its ticket.
+   * @returns {Promise<void>}
+   * @throws {UnavailableError} The end of such a ticket is not confirmed, or another LockdError if
+   *   it was refused. The client is closed anyway. It rejects for no other reason, and never causes
+   *   an unhandled rejection.
+   */
+  close() {
+    // A signal's handler does not await the close, and the client has warned. An earlier `catch`
+    // would cut the async stack trace that isAwaitedByWork reads.
+    const closed = this.#close(() => void closed.catch(() => {}));
+    return closed;
+  }
+
+  /**
+   * @param {() => void} beforeRejection
    * @returns {Promise<void>}
    */
-  async close() {
-    await Promise.all([this.#core.close(), this.#core.acting().close()]);
+  async #close(beforeRejection) {
+    const [own, standIn] = await Promise.all([this.#core.close(), this.#core.acting().close()]);
+    const failure = own ?? standIn;
+    if (failure) {
+      beforeRejection();
+      throw errorOf(failure);
+    }
   }
 
   /**

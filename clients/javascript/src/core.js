@@ -1,8 +1,10 @@
 'use strict';
 
 const { isAwaitedByWork } = require('./caller.js');
+const { now } = require('./clock.js');
 const { Cluster } = require('./cluster.js');
 const { Declarations } = require('./declarations.js');
+const { Finishes } = require('./finish.js');
 const { inheritedChain } = require('./nesting.js');
 const { fakes } = require('./open-fakes.js');
 const { Reports } = require('./reports.js');
@@ -11,7 +13,6 @@ const { RunningWork } = require('./running.js');
 const { timers } = require('./runtime.js');
 const { Session } = require('./session.js');
 const { SlotOwners } = require('./slot-owners.js');
-const { StrandedHolds } = require('./stranded.js');
 
 /** @import { Network } from './cluster.js' */
 /** @import { StopWork } from './exit.js' */
@@ -38,20 +39,24 @@ class Core {
     () => new Session(this.settings, this.#cluster, { isBackground: true }),
   );
   /** @readonly */
+  finishes;
+  /** @readonly */
   slotOwners = new SlotOwners();
   /** @readonly */
   work = new RunningWork();
 
   #cluster;
-  #stranded = new StrandedHolds(
-    () => new Session(this.settings, this.#cluster, { isBackground: true }),
-  );
   /** @type {Session | undefined} */
   #session;
   /** @type {Result | undefined} */
   #closed;
   /** @type {Promise<void> | undefined} */
   #closing;
+  /**
+   * Which locks the close has left held for their tickets, if any.
+   * @type {Result | undefined}
+   */
+  #leftHeld;
 
   /**
    * @param {Settings} settings
@@ -61,6 +66,10 @@ class Core {
     this.settings = settings;
     this.chain = network.isFake ? [] : inheritedChain();
     this.#cluster = new Cluster(network, settings.cluster);
+    this.finishes = new Finishes(
+      settings.ttl,
+      () => new Session(settings, this.#cluster, { isBackground: true }),
+    );
     this.#cluster.fleet.onJoin = () => this.declarations.repeat();
   }
 
@@ -115,11 +124,7 @@ class Core {
       throw errorOf(closed);
     }
     if (!this.#session || this.#session.ended) {
-      this.#session = new Session(this.settings, this.#cluster, {
-        stopWork: this.#stopAtExit,
-        // fault:javascript-detach-outlives-session this.#stranded.free(detach) -> detach
-        onStranded: detach => void this.#stranded.free(detach),
-      });
+      this.#session = new Session(this.settings, this.#cluster, { stopWork: this.#stopAtExit });
       this.#session.holds.isClosing = this.isClosed;
     }
     return this.#session;
@@ -152,7 +157,10 @@ class Core {
     }
   }
 
-  /** Waits for running work for at most `timeout` ms, and not at all if that can be the caller. */
+  /**
+   * Waits for running work for at most `timeout` ms, and not at all if that can be the caller.
+   * @returns {Promise<Result | undefined>} Which locks stay held for their tickets, if any do.
+   */
   async close(timeout = this.settings.timeout) {
     this.#beginClose('the client was closed');
     let isInTime = true;
@@ -167,6 +175,7 @@ class Core {
     }
     await this.reports.settled();
     await this.#cluster.network.close?.();
+    return this.#leftHeld;
   }
 
   /**
@@ -179,8 +188,11 @@ class Core {
     }
     this.#closed = { status: 'closed', error: why };
     this.declarations.close();
-    this.#stranded.close();
-    const closeSession = async () => this.#session?.close(why, timeout);
+    const closeSession = async () => {
+      const deadline = now() + this.settings.ttl;
+      await this.#session?.close(why, timeout); // first, because its end can start finishes
+      this.#leftHeld = await this.finishes.close(deadline, why);
+    };
     // fault:javascript-close-releases-under-work this.work.isIdle -> true
     if (this.work.isIdle) {
       this.#closing = closeSession();

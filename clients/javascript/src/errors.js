@@ -70,9 +70,10 @@ class ForbiddenError extends LockdError {
 }
 
 /**
- * A ticket no longer resumes its lock: a worker has freed it or detached it again, its max hold has
- * expired, or an operator has released it. Retrying will not help. It does not prove that the work
- * was done, so check your own records.
+ * A ticket no longer resumes its locks: a worker has freed them or detached them again, a later
+ * stage has resumed them, the ticket was discarded, its max hold has expired, or an operator has
+ * revoked it. Retrying will not help. It does not prove that the work was done, so check your own
+ * records.
  */
 class HoldEndedError extends LockdError {
   name = 'HoldEndedError';

@@ -4,7 +4,11 @@
 
 const { timers } = require('./runtime.js');
 
-/** @typedef {{ close(why: string, timeout: number): unknown }} Closable */
+/**
+ * @typedef {object} Closable
+ * @property {(why: string, timeout: number) => unknown} close
+ * @property {() => void} [exitsNow] Called if the process exits without waiting for `close`.
+ */
 
 /**
  * Asks a client's work to stop, and reports whether there was any left to ask.
@@ -33,6 +37,12 @@ function closeAll() {
   }
 }
 
+function announceExit() {
+  for (const closable of closables.keys()) {
+    closable.exitsNow?.();
+  }
+}
+
 /**
  * @param {Closable} closable
  * @param {StopWork} [stopWork]
@@ -40,6 +50,7 @@ function closeAll() {
 function closeAtExit(closable, stopWork) {
   if (closables.size === 0) {
     process.on('beforeExit', closeAll);
+    process.on('exit', announceExit);
   }
   closables.set(closable, { stopWork, hasWaited: false });
 }
@@ -48,6 +59,7 @@ function closeAtExit(closable, stopWork) {
 function cancelCloseAtExit(closable) {
   if (closables.delete(closable) && closables.size === 0) {
     process.off('beforeExit', closeAll);
+    process.off('exit', announceExit);
   }
 }
 

@@ -18,14 +18,21 @@ const { warn } = require('./runtime.js');
 const { StoreQueue } = require('./stores.js');
 const { validateMaxHold, validateOptions, validateValue } = require('./validate.js');
 
+/** @import { CallOptions } from './calls.js' */
+/** @import { Core } from './core.js' */
 /** @import { DetachOptions } from './detach.js' */
 /** @import { Hold } from './hold.js' */
 /** @import { Result } from './protocol.js' */
-/** @import { RunningWork } from './running.js' */
 /** @import { Session } from './session.js' */
+/** @import { Ticket } from './ticket.js' */
 
-/** The detached hold can have expired already, so the lock can have another holder. */
+/** The ticket can have expired already, so the lock can have another holder. */
 const DETACHING = { status: 'not_held', error: 'the lock is being detached' };
+
+const PARKED = {
+  status: 'not_held',
+  error: 'the grant had already ended without a success, so its lock stays held for its ticket',
+};
 
 /**
  * The result of one successful acquire.
@@ -48,6 +55,7 @@ class Grant {
   #session;
   #hold;
   #work;
+  #finishes;
   /** @type {StoreQueue | undefined} */
   #stores;
   /**
@@ -63,13 +71,14 @@ class Grant {
    * @internal
    * @param {Session} session
    * @param {Hold} hold
-   * @param {RunningWork} work
+   * @param {Core} core
    */
-  constructor(session, hold, work) {
+  constructor(session, hold, { work, finishes }) {
     this.token = BigInt(hold.tokens[0]);
     this.#session = session;
     this.#hold = hold;
     this.#work = work;
+    this.#finishes = finishes;
   }
 
   /**
@@ -212,8 +221,11 @@ class Grant {
   }
 
   /**
-   * Ends the grant, but keeps its lock taken for a worker in any process: see `client.resume`. The
-   * lock is never free in between. A resumed grant's old ticket ends with this call.
+   * Ends the grant, but keeps its locks held for a worker in any process: see `client.resume`. They
+   * are never free in between. A resumed grant's old ticket ends with this call. To put the ticket
+   * into a queue, prefer `handOff`, which leaves nothing behind if that fails.
+   *
+   * A read lock, permits and several locks together need feature level 3.
    *
    * `check` fails while the call is in progress, and after its success. A release and the end of
    * `run` wait for it, and do nothing after a success. A refusal, such as InvalidError,
@@ -222,8 +234,7 @@ class Grant {
    * const ticket = await client.lock('export').run(grant => grant.detach({ maxHold: 600_000 }));
    * @param {DetachOptions} options
    * @returns {Promise<string>} The ticket. It is a secret: keep it out of logs.
-   * @throws {InvalidError} The grant is not of one exclusive lock, has a min hold, or is a job's or
-   *   a leader's.
+   * @throws {InvalidError} The grant has a min hold, or is a job's or a leader's.
    * @throws {UnsupportedError} The backend would not keep the lock, or an upgrade is not finalized.
    * @throws {LockLostError | NotHeldError | ClosedError} The grant is not valid.
    * @throws {UnavailableError} Unless the request was never sent, its outcome is unknown. The grant
@@ -231,23 +242,60 @@ class Grant {
    *   has expired. If the client is closed before it can, the lock can stay taken for `maxHold`.
    */
   async detach(options) {
-    const detachment = new Detachment(this.#session, this.#hold, options);
+    return this.#newDetachment(options).detach();
+  }
+
+  /**
+   * Detaches the grant like `detach`, with its errors, and passes the ticket to `enqueue`. It does
+   * not call `enqueue` if the detach fails.
+   *
+   * If `enqueue` throws or rejects, the client discards the ticket, so the locks become free. It
+   * waits up to a TTL for that, then continues in the background, and rejects with that same error.
+   * Should the message have been queued anyway, its worker either has resumed the locks already and
+   * keeps them, or gets HoldEndedError.
+   *
+   * A resumed grant passes to the next stage, which needs feature level 3. Its own ticket stays
+   * valid until that stage has resumed. So after a failure of `enqueue` or a crash, the locks stay
+   * held, and the redelivery resumes them.
+   * @example
+   * await client.lock('export').run(grant =>
+   *   grant.handOff(ticket => queue.add('export', { ticket }), { maxHold: 600_000 }),
+   * );
+   * @template Value
+   * @param {(ticket: string) => Value} enqueue The ticket is a secret: keep it out of logs.
+   * @param {DetachOptions} options
+   * @returns {Promise<Awaited<Value>>} The result of `enqueue`.
+   */
+  async handOff(enqueue, options) {
+    if (typeof enqueue !== 'function') {
+      throw new InvalidError('handOff needs a function');
+    }
+    return await this.#newDetachment(options).handOff(enqueue);
+  }
+
+  /** @param {DetachOptions} options */
+  #newDetachment(options) {
+    const detachment = new Detachment(this.#session, this.#hold, this.#finishes, options);
     this.#throwIfInvalid();
-    return detachment.run();
+    return detachment;
   }
 
   /**
    * Ends the grant for good. Release a lost grant too, or its lock can stay taken while the client
    * lives. A second call has the outcome of the first.
    *
-   * For a valid grant of `client.resume`, it also ends the ticket: call it only after a success.
+   * For a grant of `client.resume`, it also ends the ticket: call it only after a success. The
+   * client delivers that even if its session ends first, until it is closed. If that grant is no
+   * longer valid, the call rejects, and the locks stay held for a redelivery.
    * @returns {Promise<boolean>} True once the cluster has confirmed the release or `client.close()`
    *   has released the grant, or immediately with the option `backgroundRelease`. False if it
    *   has not responded within the client's timeout, or within a TTL once the lease has run out. The
    *   client then warns, and continues in the background. While work runs under another grant, it
    *   waits for at most half of the time that this has left.
-   * @throws {LockLostError} The lock was revoked, its session or max hold has expired, or the client
-   *   has resigned. Under `run`, a job or `await using`, any loss during the work counts.
+   * @throws {LockLostError} The lock was revoked, its session or max hold has expired, or the
+   *   client has resigned. Under `run`, a job or `await using`, any loss during the work counts.
+   * @throws {ClosedError | NotHeldError} A resumed grant's locks were not freed: the client was
+   *   closed, or the grant's `run` or block had already ended without a success.
    */
   async release() {
     const isFirst = !this.#hold.isReleased;
@@ -255,6 +303,11 @@ class Grant {
     await this.#release();
     const failure = await this.#released;
     if (!failure) {
+      const { ticket, frees, failure: end } = this.#hold;
+      // fault:javascript-late-release-claims-success !frees -> false
+      if (ticket && !frees && end !== DETACHED) {
+        throw errorOf(PARKED);
+      }
       return true;
     }
     if (failure.status !== 'unavailable') {
@@ -275,7 +328,7 @@ class Grant {
    * release, as under `lock.run`.
    *
    * It cannot tell whether the block has succeeded. So it leaves the lock of a resumed grant for a
-   * redelivery, unless the block has called `release`.
+   * redelivery and warns, unless the block has called `release`, `detach` or `handOff`.
    * @returns {() => Promise<void>}
    */
   get [Symbol.asyncDispose]() {
@@ -283,7 +336,27 @@ class Grant {
       this.#hold.isInBlock = true;
       this.#work.begin(this.#hold);
     }
-    return () => Grant.releaseAfterWork(this);
+    return () => {
+      // fault:javascript-disposal-is-silent this.#hold.ticket -> false
+      if (this.#hold.ticket && !this.#hold.isReleased) {
+        this.#warnOfDisposal();
+      }
+      return Grant.releaseAfterWork(this);
+    };
+  }
+
+  /** A grant that is no longer valid needs no warning: it was detached, or its disposal rejects. */
+  async #warnOfDisposal() {
+    if (this.#hold.detaching) {
+      await this.#hold.detaching;
+    }
+    if (!this.#failure()) {
+      warn(
+        `${namesOf(this.#hold.locks)} stays held for its ticket, because \`await using\` cannot ` +
+          'tell whether the work has succeeded: use client.resume(ticket).run(), or call ' +
+          'grant.release() after a success',
+      );
+    }
   }
 
   /**
@@ -384,8 +457,10 @@ class Grant {
 
   /** @returns {Promise<Result | undefined>} */
   async #sendRelease() {
-    const { holds, releases, settings } = this.#session;
+    const { holds } = this.#session;
     const hold = this.#hold;
+    // fault:javascript-failed-block-frees hold.hasSucceeded -> true
+    const finished = hold.hasSucceeded && !this.#lossOfWork() ? hold.ticket : undefined;
     if (hold.detaching) {
       await hold.detaching;
     }
@@ -394,8 +469,10 @@ class Grant {
       holds.stop(hold, failure);
       return undefined;
     }
+    // fault:javascript-lost-worker-claims-success !hold.ticket -> true
+    const mightBeKept = failure === INTERRUPTED && !hold.ticket && holds.has(hold);
     // fault:javascript-release-throws-for-outage !hold.hasWork -> false
-    if (failure === INTERRUPTED && !hold.hasWork && holds.has(hold)) {
+    if (mightBeKept && !hold.hasWork) {
       return this.#releaseInterrupted();
     }
     const loss = this.#lossOfWork();
@@ -405,19 +482,53 @@ class Grant {
     const hasResult = hold.runEnd !== undefined && holds.has(hold);
     if (failure && !hasResult) {
       holds.drop(hold, failure);
-      return failure.status === 'closed' ? undefined : failure;
+      // fault:javascript-detach-swallows-success if (finished) -> if (false)
+      if (finished) {
+        this.#finishes.start(finished); // a detach in flight has kept the release from being sent
+      }
+      return failure.status === 'closed' && !hold.ticket ? undefined : failure;
     }
     this.#validUntil = hold.hasWork ? holds.deadlineOf(hold) : Infinity;
-    // fault:javascript-failed-block-frees hold.hasSucceeded -> true
-    hold.frees = hold.isResumed && hold.hasSucceeded && !loss;
+    hold.frees = Boolean(finished);
     holds.end(hold, RELEASED);
-    if (settings.backgroundRelease && releases.admits(hold)) {
+    if (finished) {
+      return (await this.#releaseAndFinish(finished)) ?? loss;
+    }
+    if (this.#releasesInBackground()) {
       this.#session.call(hold.releaseCommand(), { released: hold.locks });
       return loss;
     }
     const result = await this.#callRelease();
     hold.isReported = hasResult && result.status === 'ok';
     return loss ?? this.#releaseFailureOf(result);
+  }
+
+  #releasesInBackground() {
+    const { releases, settings } = this.#session;
+    return settings.backgroundRelease && releases.admits(this.#hold);
+  }
+
+  /**
+   * Frees a resumed grant's locks after a success, by its release or else by a finish.
+   * @param {Ticket} ticket
+   * @returns {Promise<Result | undefined>}
+   */
+  async #releaseAndFinish(ticket) {
+    const hold = this.#hold;
+    const finish = this.#finishes.expect(ticket);
+    const onEnd = (/** @type {Result} */ result) => this.#finishes.released(finish, result);
+    if (this.#releasesInBackground()) {
+      this.#session.call(hold.releaseCommand(), { released: hold.locks, onEnd });
+      return undefined;
+    }
+    const result = await this.#callRelease({ onEnd });
+    const failure = this.#releaseFailureOf(result);
+    if (failure || result.status === 'ok') {
+      return failure;
+    }
+    const timeout = Math.min(this.#patience(), this.#session.settings.timeout);
+    const outcome = await this.#finishes.wait(finish, timeout);
+    return outcome.status === 'ok' ? undefined : outcome;
   }
 
   /**
@@ -428,21 +539,26 @@ class Grant {
     const { holds, settings } = this.#session;
     holds.end(this.#hold, RELEASED);
     const grace = Math.min(settings.timeout, settings.ttl);
-    const result = await this.#callRelease(grace);
+    const result = await this.#callRelease({ grace });
     if (result.status === 'closed') {
       return { ...result, status: 'unavailable' }; // nothing has shown that the lock was kept
     }
     return result.status === 'lost' ? result : this.#releaseFailureOf(result);
   }
 
-  /** @param {number} [grace] */
-  #callRelease(grace) {
+  /** Returns how long a release may wait before running work needs the lease. */
+  #patience() {
     const hold = this.#hold;
     // The last work of a closed client waits for the close anyway.
     const sparesLease = hold.holds.isClosing ? this.#work.runsBesides(hold) : this.#work.isRunning;
     // A run has a report to wait for as well, so Run limits both.
-    const patience = hold.isRun ? Infinity : patienceOf(hold, sparesLease);
-    return this.#session.release(hold, { grace, patience }, late => {
+    return hold.isRun ? Infinity : patienceOf(hold, sparesLease);
+  }
+
+  /** @param {CallOptions} [options] */
+  #callRelease(options) {
+    const hold = this.#hold;
+    return this.#session.release(hold, { ...options, patience: this.#patience() }, late => {
       const failure = this.#releaseFailureOf(late);
       // fault:javascript-late-revocation-is-silent failure?.status === 'lost' -> false
       if (failure?.status === 'lost') {

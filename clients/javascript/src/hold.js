@@ -2,6 +2,7 @@
 
 const { now } = require('./clock.js');
 const { DETACHED } = require('./results.js');
+const { Ticket } = require('./ticket.js');
 
 /** @import { Holds } from './holds.js' */
 /** @import { Nesting } from './nesting.js' */
@@ -48,7 +49,7 @@ class Hold {
   isReleased = false;
   /** Whether the program has said that its work is done: `run` has returned, or it has released. */
   hasSucceeded = false;
-  /** Whether the release also ends the detached hold that the grant has resumed. */
+  /** Whether the release also ends the ticket that the grant has resumed. */
   frees = false;
   /**
    * It exists while a detach is in flight, and resolves afterward.
@@ -84,8 +85,11 @@ class Hold {
   leavesTrace;
   /** @readonly */
   isRun;
-  /** @readonly */
-  isResumed;
+  /**
+   * The ticket that the grant has resumed, if any.
+   * @readonly
+   */
+  ticket;
   /** @readonly */
   tick;
   /**
@@ -140,7 +144,7 @@ class Hold {
     this.isReentry = granted.count > 1;
     this.leavesTrace = Boolean(command.min_hold_ms || command.job);
     this.isRun = Boolean(command.job);
-    this.isResumed = Boolean(command.resume);
+    this.ticket = Ticket.presentedBy(command);
     this.tick = granted.tick;
     this.candidacy = candidacyOf(command);
   }
@@ -177,11 +181,11 @@ class Hold {
 
   /**
    * Returns why resumed work that has returned is no success, if it was told to stop. It might have
-   * stopped early, and freeing its detached hold would drop the job.
+   * stopped early, and freeing its locks would drop the job.
    * @returns {Result | undefined}
    */
   unfinishedBy() {
-    if (!this.isResumed || this.isReleased || this.detaching || this.failure) {
+    if (!this.ticket || this.isReleased || this.failure) {
       return undefined;
     }
     return this.stoppedBy ?? this.enclosingLoss ?? this.nesting?.check();

@@ -4,6 +4,7 @@
 //
 //   client, lock, grant            the public classes, which validate arguments
 //   detach, resume, ticket         hand a lock to another process
+//   discard, finish                end a ticket, even after its session has ended
 //   job, run, reports              run a function once per slot, and record its result
 //   declarations, fingerprint      tell the cluster a job's schedule and arguments
 //   acquire                        turns one acquire into requests, and delivers only valid grants
@@ -42,6 +43,7 @@ const {
 /** @typedef {import('./acquire.js').AcquireOptions} AcquireOptions */
 /** @typedef {import('./settings.js').ClientOptions} ClientOptions */
 /** @typedef {import('./detach.js').DetachOptions} DetachOptions */
+/** @typedef {import('./discard.js').DiscardOptions} DiscardOptions */
 /** @typedef {import('./lock.js').Election} Election */
 /** @typedef {import('./grant.js').Grant} Grant */
 /** @typedef {import('./lock.js').Holder} Holder */

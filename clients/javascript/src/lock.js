@@ -6,7 +6,7 @@ const { InvalidError, UnsupportedError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { hasFreePermit } = require('./protocol.js');
 const { blockedError } = require('./refusal.js');
-const { errorOf, namesOf } = require('./results.js');
+const { DETACHED, errorOf, namesOf } = require('./results.js');
 const { quote } = require('./text.js');
 
 /** @import { AcquireOptions, Target, Use } from './acquire.js' */
@@ -84,7 +84,7 @@ class Lock {
     const bound = options.timeout ? ` (timeout: ${options.timeout} ms)` : '';
     const hint = own.length > 0 ? `; this client itself holds ${namesOf(own)}` : '';
     if (result.blocked_by) {
-      const advice = this.#target.holdKey ? `; ${result.error}` : '';
+      const advice = this.#target.ticket ? `; ${result.error}` : '';
       throw blockedError(result.status, result.blocked_by, `${advice}${bound}${hint}`);
     }
     throw errorOf({ ...result, error: `${namesOf(locks)}: ${result.error}${bound}${hint}` });
@@ -137,7 +137,7 @@ class Lock {
     const stop = hold.unfinishedBy();
     hold.hasSucceeded ||= !stop;
     await Grant.finishWork(grant, Grant.releaseAfterWork(grant));
-    if (stop) {
+    if (stop && hold.failure !== DETACHED) {
       throw errorOf(stop);
     }
     return value;

@@ -25,6 +25,7 @@
  * @property {JobSpec} [job]
  * @property {true} [resume]
  * @property {string} [hold_key]
+ * @property {number} [stage]
  */
 
 /**
@@ -83,6 +84,7 @@
  *   | { op: 'abandon', target: number }
  *   | { op: 'release', grant: string, void?: true, end?: RunEnd, frees?: true }
  *   | DetachCommand
+ *   | FinishCommand
  *   | { op: 'extend', grant: string, max_hold_ms: number }
  *   | { op: 'watch', grant: string }
  *   | { op: 'inspect', name: string, brief: boolean }
@@ -91,9 +93,13 @@
  */
 
 /**
- * @typedef {{ op: 'detach', grant: string, name: string, hold_key: string, max_hold_ms: number }}
- *   DetachCommand
+ * A ticket in a request. It has `name` at stage 0, and otherwise `names` and `stage`.
+ * @typedef {{ hold_key: string, name?: string, names?: string[], stage?: number }} TicketFields
  */
+
+/** @typedef {{ op: 'detach', grant: string, max_hold_ms: number } & TicketFields} DetachCommand */
+
+/** @typedef {{ op: 'finish' } & TicketFields} FinishCommand */
 
 /**
  * The first line of a connection.
@@ -134,6 +140,7 @@
  * @property {string} [grant]
  * @property {string[]} [tokens]
  * @property {number} [count]
+ * @property {boolean} [keeps_ticket] After a detach, an earlier ticket is still valid.
  * @property {LockState} [lock]
  * @property {Tick} [tick]
  * @property {Blocker} [blocked_by]
@@ -210,6 +217,7 @@ const LIMITS = Object.freeze({
   locks: 64,
   within: 64,
   permits: 2 ** 32 - 1,
+  stage: 2 ** 31 - 1,
   window: 1024,
   ttlMin: 500,
   ttlMax: DAY,
@@ -227,4 +235,9 @@ function hasFreePermit({ limit = 0, permits_held: held = 0 }) {
   return held > 0 && held < limit;
 }
 
-module.exports = { LIMITS, hasFreePermit };
+/** @param {TicketFields} fields */
+function namesOfTicket({ name = '', names = [name] }) {
+  return names;
+}
+
+module.exports = { LIMITS, hasFreePermit, namesOfTicket };

@@ -54,6 +54,14 @@ class PendingReleases {
   }
 
   /**
+   * Makes the session's `close` follow a release, however many are pending.
+   * @param {Request} request
+   */
+  precedeClose(request) {
+    this.#pending.set(request, this.#pending.get(request) ?? []);
+  }
+
+  /**
    * Notes a new request, and reports whether it must wait.
    * @param {Request} request
    */
@@ -98,12 +106,13 @@ class PendingReleases {
 
   /**
    * Warns if a background release has finally failed. After a timeout, it is still being sent.
-   * A lost grant's release has no receiver, and its holder already knows of the loss.
+   * A lost grant's release has no receiver, and its holder already knows of the loss. A finish
+   * replaces a resumed grant's release that ends with its session.
    * @param {Request} request
    * @param {Result} result
    */
-  report({ released, resolve }, result) {
-    const isFinal = isFromNode(result) || result.status !== 'unavailable';
+  report({ released, resolve, onEnd }, result) {
+    const isFinal = isFromNode(result) || (result.status !== 'unavailable' && !onEnd);
     if (released && resolve && isFinal && result.status !== 'ok') {
       warn(`the background release of ${namesOf(released)} failed: ${result.error}`);
     }

@@ -2,12 +2,12 @@
 'use strict';
 
 const { now } = require('./clock.js');
-const { LIMITS } = require('./protocol.js');
+const { LIMITS, namesOfTicket } = require('./protocol.js');
 const { isFromNode } = require('./results.js');
 
 /** @import { CallOptions } from './calls.js' */
 /** @import { Connector } from './connector.js' */
-/** @import { Command, Result } from './protocol.js' */
+/** @import { Command, Result, TicketFields } from './protocol.js' */
 /** @import { PendingReleases } from './releases.js' */
 
 /** The cluster's own verdicts on a detach, which every copy of the request gets. */
@@ -29,6 +29,11 @@ class Request {
    * @readonly
    */
   deadline;
+  /**
+   * See CallOptions.
+   * @readonly
+   */
+  onEnd;
   /**
    * The detach that it abandons, which has the previous ID.
    * @type {Request | undefined}
@@ -61,10 +66,11 @@ class Request {
    * @param {Command} command
    * @param {CallOptions} [options]
    */
-  constructor(command, { released, deadline = Infinity } = {}) {
+  constructor(command, { released, deadline = Infinity, onEnd } = {}) {
     this.command = command;
     this.released = released;
     this.deadline = deadline;
+    this.onEnd = onEnd;
   }
 
   /** Deducts the time in the backlog from an acquire's wait. It must precede the first attempt. */
@@ -94,8 +100,8 @@ class Request {
 
   /**
    * Returns what must execute before the session closes, if this unfinished request could
-   * otherwise leave the min hold or the run of a grant that no caller has received, lose a run's
-   * result, or leave a detached hold whose work is done.
+   * otherwise leave the min hold or the run of a grant that no caller has received, or lose a run's
+   * result.
    * @returns {Command | undefined}
    */
   withdrawal() {
@@ -106,8 +112,7 @@ class Request {
           ? { op: 'abandon', target: id }
           : undefined;
       case 'release':
-        // fault:javascript-close-overtakes-freeing command.frees -> false
-        return command.void || command.end || command.frees ? command : undefined;
+        return command.void || command.end ? command : undefined;
       case 'abandon':
       case 'report':
         return command;
@@ -194,10 +199,12 @@ class RequestWindow {
    * detach's response, which it keeps only until `mark` passes it. So `mark` waits for the abandon,
    * which would never fit into a full window if it had no ID yet.
    * @param {Request} detach
-   * @param {string} name Its lock's. Tries, reads and a close wait, as for a background release.
+   * @param {TicketFields} ticket Tries and reads of its locks wait, as for a background release.
    */
-  withdraw(detach, name) {
-    const abandon = new Request({ op: 'abandon', target: detach.id }, { released: [{ name }] });
+  withdraw(detach, ticket) {
+    const released = namesOfTicket(ticket).map(name => ({ name }));
+    const { id: target, onEnd } = detach;
+    const abandon = new Request({ op: 'abandon', target }, { released, onEnd });
     abandon.withdraws = detach;
     this.#releases.defers(abandon);
     this.#forget(detach);

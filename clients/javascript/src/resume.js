@@ -1,21 +1,22 @@
 'use strict';
 
 const { Lock } = require('./lock.js');
-const { parseTicket } = require('./ticket.js');
 const { validateOptions } = require('./validate.js');
 
-/** @import { AcquireOptions } from './acquire.js' */
+/** @import { AcquireOptions, Target } from './acquire.js' */
 /** @import { Core } from './core.js' */
 /** @import { Grant } from './grant.js' */
 
 /** @typedef {Pick<AcquireOptions, 'signal' | 'within'>} ResumeOptions */
 
 /**
- * The lock behind a ticket of `grant.detach`. At most one worker has it at a time, with an ordinary
- * grant and a higher token. The detach's `maxHold` never ends that grant.
+ * The locks behind a ticket of `grant.detach` or `grant.handOff`. At most one worker has them at a
+ * time, with an ordinary grant and a higher token for each name: see `grant.tokens`. The detach's
+ * `maxHold` never ends that grant.
  *
- * Only a successful `run`, an explicit `grant.release()` or that `maxHold` frees the lock. After a
- * failure, a loss, a close or a crash it stays taken, and the same ticket resumes it again.
+ * A successful `run` or an explicit `grant.release()` frees the locks, even if the session ends
+ * before the cluster learns of it. After a failure, a loss, a close or a crash they stay held, and
+ * the same ticket resumes them again, until `client.discard` or the detach's `maxHold` ends it.
  */
 class Resumption {
   #lock;
@@ -24,11 +25,10 @@ class Resumption {
    * Use `client.resume`.
    * @internal
    * @param {Core} core
-   * @param {string} ticket
+   * @param {Target} target It has a ticket.
    */
-  constructor(core, ticket) {
-    const { key, name } = parseTicket(ticket);
-    this.#lock = new Lock(core, { locks: [{ name }], holdKey: key });
+  constructor(core, target) {
+    this.#lock = new Lock(core, target);
   }
 
   /**
@@ -37,13 +37,14 @@ class Resumption {
    *
    * Call `grant.release()` only once the work has succeeded, because that frees the lock.
    * `await using` cannot tell success from failure, so the end of its block leaves the lock for a
-   * redelivery, unless you have released the grant inside it. `run` does both for you.
+   * redelivery and warns, unless you have released the grant inside it. Prefer `run`.
    * @param {ResumeOptions} [options]
    * @returns {Promise<Grant>}
    * @throws {NotAcquiredError} Another worker has it: retry later. A dead one has it for one TTL.
    * @throws {HoldEndedError} The ticket is no longer valid. The work might not have been done.
    * @throws {UnavailableError} No node responded in time, as for `lock.tryAcquire`.
-   * @throws {UnsupportedError} The backend or the cluster's feature level lacks the feature.
+   * @throws {UnsupportedError} The backend has no tickets, or the cluster is below feature level 3
+   *   and the resume has a `maxHold`.
    */
   async acquire(options) {
     return this.#lock.acquire(asTry(options));
@@ -51,8 +52,8 @@ class Resumption {
 
   /**
    * Resumes the lock like `acquire`, and calls `work` like `lock.run`, with the errors of both.
-   * It frees the lock only if `work` has returned under a valid lease, and has not detached the
-   * grant for a further stage. Once `grant.signal` has aborted, `work` might have stopped early. So
+   * It frees the lock only if `work` has returned under a valid lease, and has not passed the
+   * grant to a further stage. Once `grant.signal` has aborted, `work` might have stopped early. So
    * the lock then stays taken and `run` rejects, unless `work` has called `grant.release()`.
    * @template Value
    * @param {(grant: Grant) => Value} work

@@ -26,6 +26,8 @@ const timers = {
   clearTimeout: nodeTimers.clearTimeout,
 };
 
+const WARNING = 'LockdWarning';
+
 /** A timer with a longer delay fires immediately. */
 const TIMER_MAX = 2 ** 31 - 1;
 
@@ -37,7 +39,15 @@ Symbol.asyncDispose ??= Symbol.for('nodejs.asyncDispose');
  * @param {string} message
  */
 function warn(message) {
-  process.emitWarning(printable(message), 'LockdWarning');
+  process.emitWarning(printable(message), WARNING);
+}
+
+/**
+ * Is `warn` for a listener of the event `exit`, after which Node.js would emit no warning.
+ * @param {string} message
+ */
+function warnAtExit(message) {
+  process.emit('warning', Object.assign(new Error(printable(message)), { name: WARNING }));
 }
 
 /**
@@ -87,4 +97,5 @@ module.exports = {
   isDenied,
   messageOf,
   warn,
+  warnAtExit,
 };

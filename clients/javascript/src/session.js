@@ -34,7 +34,7 @@ const { newSecret } = require('./unique.js');
 /** @import { Cluster } from './cluster.js' */
 /** @import { StopWork } from './exit.js' */
 /** @import { Hold } from './hold.js' */
-/** @import { Command, DetachCommand, Granted, Message, OpenCommand, Result } from './protocol.js' */
+/** @import { Command, Granted, Message, OpenCommand, Result } from './protocol.js' */
 /** @import { Settings } from './settings.js' */
 
 /** Sends requests until they have a result, and renews itself. */
@@ -63,7 +63,6 @@ class Session {
   #window;
   #timer;
   #isBackground;
-  #onStranded;
   #secret = newSecret();
   /** @type {string | undefined} */
   #id;
@@ -87,10 +86,8 @@ class Session {
    * @param {object} [options]
    * @param {boolean} [options.isBackground] A background session never delays the exit.
    * @param {StopWork} [options.stopWork]
-   * @param {(detach: DetachCommand) => void} [options.onStranded] Gets each detach that might have
-   *   executed, and that was not abandoned when the session was lost.
    */
-  constructor(settings, cluster, { isBackground = false, stopWork, onStranded } = {}) {
+  constructor(settings, cluster, { isBackground = false, stopWork } = {}) {
     this.settings = settings;
     this.#cluster = cluster;
     this.holds = new Holds(settings.ttl, hold => this.#release(hold));
@@ -99,7 +96,6 @@ class Session {
     this.#window = new RequestWindow(this.#connector, this, this.releases);
     this.#timer = timers.setInterval(() => this.#tick(), TICK).unref();
     this.#isBackground = isBackground;
-    this.#onStranded = onStranded;
     if (!isBackground) {
       closeAtExit(this, stopWork);
     }
@@ -123,11 +119,11 @@ class Session {
   /**
    * Is `call` for a hold's release, which continues if its caller gives up.
    * @param {Hold} hold
-   * @param {{ grace?: number, patience: number }} limits `patience` ends the wait in any case.
+   * @param {CallOptions & { patience: number }} options `patience` ends the wait in any case.
    * @param {(result: Result) => void} onLateResult Gets the results after the first.
    * @returns {Promise<Result>}
    */
-  release(hold, { grace, patience }, onLateResult) {
+  release(hold, { patience, ...options }, onLateResult) {
     if (this.ended) {
       return Promise.resolve(this.ended);
     }
@@ -144,7 +140,7 @@ class Session {
       const error = `no response within ${Math.ceil(patience)} ms, and running work needs the lease`;
       settle(request.refusal ? this.#calls.unavailable(request) : { status: 'unavailable', error });
     });
-    const request = this.#start(hold.releaseCommand(), { grace }, settle);
+    const request = this.#start(hold.releaseCommand(), options, settle);
     return promise;
   }
 
@@ -176,6 +172,12 @@ class Session {
     if (this.#id) {
       const detaches = this.#window.requests().filter(each => each.isDetachInDoubt(reason));
       detaches.forEach(detach => this.#finish(detach, reason));
+      for (const request of this.#window.requests()) {
+        // fault:javascript-close-overtakes-freeing request.command.frees -> false
+        if (request.command.op === 'release' && request.command.frees) {
+          this.releases.precedeClose(request); // or `close` would park its locks
+        }
+      }
       // `close` treats every grant as delivered, and would leave the others' min holds in place.
       // It follows the background releases anyway.
       const unfinished = [...this.#window.requests(), ...this.#queued.values()].filter(
@@ -387,12 +389,13 @@ class Session {
       result = { ...result, isWithdrawn: true }; // a copy: all calls share the session's end
       // fault:javascript-unknown-detach-not-withdrawn !this.ended -> false
       if (!this.ended) {
-        this.#window.withdraw(request, command.name);
+        this.#window.withdraw(request, command);
       }
     }
-    const undone = result.isWithdrawn ? command : request.withdraws?.command;
-    if (undone?.op === 'detach' && this.ended?.status === 'lost') {
-      this.#onStranded?.(undone);
+    const isLast =
+      command.op === 'detach' ? result.isWithdrawn && this.ended : isFromNode(result) || this.ended;
+    if (isLast) {
+      request.onEnd?.(result);
     }
     // A release must free the lock even if its caller has given up.
     if (command.op !== 'release' || isFromNode(result)) {

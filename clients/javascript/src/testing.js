@@ -21,6 +21,8 @@ const STOP_TIMEOUT = 1000;
  * that wrapped jobs at import. If several are open, they use the newest. Only a session from before
  * keeps its connection, so that it loses no lock.
  *
+ * It has the rules of feature level 3, so every kind of grant can be detached.
+ *
  * Timeouts, min holds and max holds, also a detach's, follow the global `setTimeout`, so fake
  * timers can advance them. Leases follow real time, so advancing fake timers never ends one.
  *
@@ -79,7 +81,7 @@ class FakeCluster {
 
   /**
    * Returns how many grants hold the lock. A min hold that has outlasted its grant counts as one.
-   * So does a detached hold, besides the grant that has resumed it.
+   * So does a detached grant, until a worker's replaces it.
    * @param {string} name
    * @returns {number}
    */

@@ -17,6 +17,8 @@ const PATIENCE = 600_000;
 const directories = [];
 process.once('exit', () => directories.forEach(dir => rmSync(dir, { recursive: true })));
 
+const LONG = { maxHold: 600_000 };
+
 function directory(parent) {
   const dir = mkdtempSync(join(parent, 'lockd-'));
   directories.push(dir);
@@ -65,6 +67,67 @@ test('local:// hands a lock to another client', async t => {
   await worker.resume(ticket).run(() => {});
   await assert.rejects(worker.resume(ticket).acquire(), { name: 'HoldEndedError' });
   await worker.lock('a').run(() => {}, { timeout: 0 });
+});
+
+/** Resolves to a detached lock in a new directory, which is at feature level 2. */
+async function detachedAtLevel2(t) {
+  const url = `local://${directory('/dev/shm')}?ephemeral=true`;
+  install();
+  const client = clientOf(t, url);
+  const lock = client.lock('a');
+  return { url, client, lock, ticket: await lock.run(grant => grant.detach(LONG)) };
+}
+
+// fault:javascript-finish-needs-level-3
+test('feature level 2 discards a ticket, unobserved', async t => {
+  const { url, lock, ticket } = await detachedAtLevel2(t);
+  const reports = [];
+  const client = new Client(url, { timeout: PATIENCE, onReport: report => reports.push(report) });
+  t.after(() => client.close());
+  await assert.doesNotReject(client.discard(ticket));
+  assert.equal(await lock.isLocked(), false);
+  await client.discard(ticket);
+  assert.deepEqual(reports, []);
+
+  const failure = new Error('the broker is down');
+  await assert.rejects(
+    lock.run(grant => grant.handOff(() => Promise.reject(failure), LONG)),
+    failure,
+  );
+  assert.equal(await lock.isLocked(), false);
+});
+
+// fault:javascript-close-drops-finish
+test('at feature level 2, a discard and its close wait for the worker', async t => {
+  const { url, client, lock, ticket } = await detachedAtLevel2(t);
+  const discarder = clientOf(t, url);
+  const failure = new Error('the export failed');
+  let closed;
+  const work = client.resume(ticket).run(async grant => {
+    await assert.rejects(discarder.discard(ticket, { timeout: 300 }), { name: 'UnavailableError' });
+    closed = discarder.close();
+    await grant.store('still mine');
+    throw failure;
+  });
+  await assert.rejects(work, failure);
+  await assert.doesNotReject(closed);
+  assert.equal(await lock.isLocked(), false);
+});
+
+test('feature level 2 refuses only what is new, until it is raised', async t => {
+  const { url, client, ticket } = await detachedAtLevel2(t);
+  const refusal = { name: 'UnsupportedError', message: /level=3/ };
+  await client.rwlock('b').read.run(grant => assert.rejects(grant.detach(LONG), refusal));
+  await assert.rejects(client.resume(ticket, LONG).acquire(), refusal);
+  const grant = await client.resume(ticket).acquire();
+  await assert.rejects(grant.handOff(assert.fail, LONG), refusal);
+  grant.check();
+  await client.close();
+
+  const raised = clientOf(t, `${url}&level=3`);
+  const next = await raised.resume(ticket, LONG).run(stage => stage.handOff(String, LONG));
+  await raised.discard(next);
+  assert.equal(await raised.lock('a').isLocked(), false);
 });
 
 test('a closed client ends its bridge', async t => {

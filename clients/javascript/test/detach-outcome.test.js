@@ -25,6 +25,27 @@ async function withdrawal(node, detach) {
   return { abandon, release };
 }
 
+const EXPIRED = { event: 'ended', error: 'it has expired' };
+
+/** Resolves to a resumed grant. */
+async function resumed(node) {
+  const outcome = track(node.client.resume(TICKET).acquire());
+  await node.grant(await node.next('acquire'));
+  return outcome.value;
+}
+
+/** Resolves to the finish that the client sends in a new session. */
+async function finishing(node) {
+  assert.equal((await node.accept()).session, undefined);
+  return node.next('finish');
+}
+
+/** Confirms a finish, after which the client closes its session. */
+async function confirm(node, finish, fields) {
+  await node.respond(finish, fields);
+  await node.respond(await node.next('close'));
+}
+
 // fault:javascript-unknown-detach-not-withdrawn
 // fault:javascript-unknown-detach-keeps-grant
 scripted('a detach without a response is withdrawn, and fails its block', async node => {
@@ -63,22 +84,46 @@ for (const [when, wait] of [
   scripted(`a detach whose session ends ${when} is freed by another`, async node => {
     const { outcome, line } = await detaching(node, await node.hold(), { timeout: 100 });
     await node.pass(wait);
-    // The first of the new sessions ends too, before its release has a response.
-    let release;
+    // The first of the new sessions ends too, before its finish has a response.
+    let finish;
     for (let i = 0; i < 2; i++) {
-      await node.send({ event: 'ended', error: 'it has expired' });
-      assert.equal((await node.accept()).session, undefined);
-      const acquire = await node.next('acquire');
-      assert.deepEqual([acquire.resume, acquire.hold_key], [true, line.hold_key]);
-      await node.grant(acquire);
-      release = await node.next('release');
-      assert.deepEqual([release.grant, release.frees], [String(acquire.id), true]);
+      await node.send(EXPIRED);
+      finish = await finishing(node);
+      assert.deepEqual(
+        [finish.name, finish.hold_key, finish.stage],
+        ['a', line.hold_key, undefined],
+      );
     }
-    await node.respond(release);
-    await node.next('close');
+    await confirm(node, finish);
     assert.match(outcome.error.message, /outcome is unknown/);
   });
 }
+
+// fault:javascript-unknown-handoff-frees
+scripted("a later stage's handoff that ends with its session is not finished", async node => {
+  const outcome = track((await resumed(node)).handOff(assert.fail, LONG));
+  const { names, stage } = await node.next('detach');
+  assert.deepEqual([names, stage], [['a'], 1]);
+  await node.send(EXPIRED);
+  assert.equal(outcome.error.name, 'LockLostError');
+  assert.equal(node.connections, 1);
+});
+
+scripted('a failed handoff waits for its finish for a TTL', async node => {
+  const warnings = node.warnings();
+  const failure = new Error('the broker is down');
+  const outcome = track((await node.hold()).handOff(() => Promise.reject(failure), LONG));
+  await node.respond(await node.next('detach'));
+  await finishing(node);
+  node.refuses = true;
+  await node.pass(9900);
+  assert.deepEqual(outcome, {});
+  await node.pass(200);
+  assert.equal(outcome.error, failure);
+  assert.match(warnings.join(), /discard of "a" after a failed handoff is not confirmed/);
+  track(node.client.close());
+  await node.pass(20_200);
+});
 
 scripted('the end of its session leaves a detach whose ticket was returned', async node => {
   await node.respond((await detaching(node, await node.hold())).line);
@@ -195,15 +240,108 @@ scripted('a close still stops the work of a detached grant', async node => {
 
 // fault:javascript-close-overtakes-freeing
 scripted('a close does not overtake a release that frees', async node => {
-  const outcome = track(node.client.resume(TICKET).acquire());
-  await node.grant(await node.next('acquire'));
-  track(outcome.value.release());
-  await node.next('release');
-  track(node.client.close());
+  const released = track((await resumed(node)).release());
   const release = await node.next('release');
-  assert.equal(release.frees, true);
+  const closed = track(node.client.close());
+  assert.deepEqual(await node.sent(), []);
   await node.respond(release);
-  await node.next('close');
+  await node.respond(await node.next('close'));
+  assert.deepEqual([released, closed], [{ value: true }, { value: undefined }]);
+});
+
+// fault:javascript-success-ends-with-session
+scripted('a release whose session has expired waits for its finish', async node => {
+  const outcome = track((await resumed(node)).release());
+  await node.next('release');
+  node.time += 9500;
+  await node.send(EXPIRED);
+  const finish = await finishing(node);
+  assert.deepEqual(outcome, {});
+  await confirm(node, finish, { status: 'not_held' });
+  assert.equal(outcome.value, true);
+});
+
+scripted(
+  'a background release whose session ends is finished',
+  async node => {
+    const warnings = node.warnings();
+    assert.equal(await (await resumed(node)).release(), true);
+    await node.next('release');
+    await node.send(EXPIRED);
+    await confirm(node, await finishing(node));
+    assert.deepEqual(warnings, []);
+  },
+  { backgroundRelease: true },
+);
+
+scripted('a refused finish fails its release, and warns', async node => {
+  const warnings = node.warnings();
+  const outcome = track((await resumed(node)).release());
+  await node.next('release');
+  node.time += 9500;
+  await node.send(EXPIRED);
+  await confirm(node, await finishing(node), { status: 'forbidden', error: 'denied' });
+  assert.equal(outcome.error.name, 'ForbiddenError');
+  assert.match(warnings.join(), /"a" might stay held for its ticket.*denied/);
+});
+
+// fault:javascript-detach-swallows-success
+scripted('a success that a detach has kept from being sent is finished', async node => {
+  const grant = await resumed(node);
+  const { line } = await detaching(node, grant);
+  track(grant.release());
+  await node.respond(line, { status: 'not_held' });
+  const finish = await finishing(node);
+  assert.equal(finish.hold_key, TICKET.split('.')[2]);
+  await confirm(node, finish);
+});
+
+scripted('stopped work that returns during a refused detach does not free the lock', async node => {
+  const work = await node.begin(resume);
+  const { line } = await detaching(node, work.grant);
+  track(node.client.close());
+  work.finish();
+  await node.sent();
+  await node.respond(line, { status: 'limit' });
+  assert.equal((await node.next('release')).frees, undefined);
+});
+
+// fault:javascript-lost-worker-claims-success
+scripted('the release of a resumed grant whose lease has run out rejects', async node => {
+  const grant = await resumed(node);
+  node.time += 9500;
+  const outcome = track(grant.release());
+  const release = await node.next('release');
+  await node.respond(release);
+  assert.deepEqual([release.frees, outcome.error?.name], [undefined, 'LockLostError']);
+});
+
+scripted('an old node gets a resume and a release, until the release succeeds', async node => {
+  const outcome = track(node.client.discard(TICKET));
+  await node.accept();
+  for (const status of ['forbidden', 'ok']) {
+    await node.respond(await node.next('finish'), { status: 'unsupported' });
+    await node.grant(await node.next('acquire'));
+    const release = await node.next('release');
+    assert.deepEqual([release.frees, outcome], [true, {}]);
+    await confirm(node, release, { status });
+    if (status !== 'ok') {
+      await node.pass(100);
+      await node.accept();
+    }
+  }
+  assert.deepEqual(outcome, { value: undefined });
+});
+
+scripted('a discard outlives its caller', async node => {
+  const controller = new AbortController();
+  const outcome = track(node.client.discard(TICKET, { signal: controller.signal }));
+  await finishing(node);
+  controller.abort();
+  await node.pass(100);
+  assert.equal(outcome.error, controller.signal.reason);
+  await node.send(EXPIRED);
+  await confirm(node, await finishing(node));
 });
 
 scripted('work that has outlived its lease does not free the lock', async node => {

@@ -95,6 +95,10 @@ function optionsOf({ max_hold_ms: maxHold, min_hold_ms: minHold, who, why }) {
   return { maxHold: maxHold || undefined, minHold, who, why };
 }
 
+function timeoutOf(wait) {
+  return wait > 0 ? wait : undefined;
+}
+
 function lockOf(client, { name, mode, permits, limit }, request) {
   const options = optionsOf(request);
   if (request.candidate) {
@@ -120,7 +124,7 @@ function deliver({ id, locks: specs, ticket }, grant) {
       print({ lost: id });
     }
   });
-  const ordered = ticket ? [grant.token] : specs.map(({ name }) => tokens[name]);
+  const ordered = ticket ? Object.values(tokens) : specs.map(({ name }) => tokens[name]);
   return { ok: true, tokens: ordered.map(String) };
 }
 
@@ -204,7 +208,9 @@ async function acquire(request, client) {
   cancels.set(id, controller);
   try {
     const combine = () => (locks.length === 1 ? locks[0] : client.all(locks, optionsOf(request)));
-    const lock = ticket ? client.resume(ticket) : combine();
+    const lock = ticket
+      ? client.resume(ticket, { maxHold: optionsOf(request).maxHold })
+      : combine();
     if (request.work) {
       return await startWork(request, lock, options);
     }
@@ -275,9 +281,35 @@ const operations = {
   async detach({ grant, max_hold_ms: maxHold = 0, wait_ms: wait }) {
     let ticket;
     const { ok } = await whileHeld(grant, async held => {
-      ticket = await held.detach({ maxHold, timeout: wait > 0 ? wait : undefined });
+      ticket = await held.detach({ maxHold, timeout: timeoutOf(wait) });
     });
     return { ok, ticket };
+  },
+
+  async hand_off({ grant, max_hold_ms: maxHold = 0, wait_ms: wait, fail }) {
+    const failure = fail && new Error(fail);
+    let ticket;
+    const enqueue = given => {
+      ticket = given;
+      if (failure) {
+        throw failure;
+      }
+    };
+    try {
+      const options = { maxHold, timeout: timeoutOf(wait) };
+      const { ok } = await whileHeld(grant, held => held.handOff(enqueue, options));
+      return { ok, ticket };
+    } catch (error) {
+      if (error !== failure) {
+        throw error;
+      }
+      return { error: 'failed', message: ticket };
+    }
+  },
+
+  async discard({ ticket = '', wait_ms: wait }, client) {
+    await client.discard(ticket, { timeout: timeoutOf(wait) });
+    return { ok: true };
   },
 
   release({ grant, fail, stop }) {
@@ -322,7 +354,15 @@ const operations = {
 
   async close({ grant }, client) {
     if (grant) {
-      await new Promise(closed => runs.get(grant).finish(async () => closed(await client.close())));
+      await new Promise((closed, failed) => {
+        runs.get(grant).finish(async () => {
+          try {
+            closed(await client.close());
+          } catch (error) {
+            failed(error);
+          }
+        });
+      });
     } else {
       await client.close();
     }

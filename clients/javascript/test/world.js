@@ -111,6 +111,17 @@ export function fakeFor(t) {
   return cluster;
 }
 
+/** Returns a list that gets the messages of one test's warnings, except of earlier tests' leaks. */
+export function warningsOf(t) {
+  const messages = [];
+  t.mock.method(process, 'emitWarning', message => {
+    if (!message.includes('garbage collected')) {
+      messages.push(message);
+    }
+  });
+  return messages;
+}
+
 /** Resolves to the condition's first truthy value. */
 export async function until(condition) {
   const deadline = performance.now() + PATIENCE;

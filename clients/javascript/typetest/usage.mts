@@ -1,6 +1,7 @@
 // Compiled, not run: an ES module uses the declarations, without the types of Node.js.
 import { Client, ConflictError, HoldEndedError, InvalidError, LockLostError } from 'lockd';
 import type { Report, Grant, Holder, JobFunction, Lock, Resumption, Stored } from 'lockd';
+import type { DiscardOptions } from 'lockd';
 import { FakeCluster } from 'lockd/testing';
 
 const waits: number[] = [];
@@ -61,6 +62,18 @@ const ticket: string = await client.lock('a').run(grant => grant.detach({ maxHol
 const resumption: Resumption = client.resume(ticket);
 export const resumed: bigint = await resumption.run(grant => grant.token);
 export const hasEnded = (error: unknown) => error instanceof HoldEndedError && error.code;
+export const jobId: number = await several.run(grant =>
+  grant.handOff(async (next: string) => next.length, { maxHold: 600_000, timeout: 5000 }),
+);
+export const tokenOfB: bigint = await client
+  .resume(ticket, { maxHold: 60_000 })
+  .run(grant => grant.tokens.b);
+const patient: DiscardOptions = { timeout: 30_000, signal: AbortSignal.timeout(60_000) };
+export const discarded: void = await client.discard(ticket, patient);
+// @ts-expect-error: a handoff needs a max hold.
+await several.run(grant => grant.handOff(() => {}));
+// @ts-expect-error: a resumed grant has no min hold.
+client.resume(ticket, { minHold: 1000 });
 // @ts-expect-error: a detach needs a max hold.
 await (await resumption.acquire()).detach({ timeout: 5000 });
 // @ts-expect-error: a resume never waits.

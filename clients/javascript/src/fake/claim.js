@@ -5,6 +5,7 @@ const { TimerGroup } = require('./timers.js');
 
 /** @import { AcquireCommand, Blocker, LockSpec, Message } from '../protocol.js' */
 /** @import { FakeJob } from './jobs.js' */
+/** @import { FakeTicket } from './ticket.js' */
 
 const DETACHED = 'detached for a worker';
 
@@ -20,9 +21,9 @@ const DETACHED = 'detached for a worker';
 /** One acquire, from its request until it neither waits nor holds. */
 class Claim {
   /**
-   * A claim `lingers` after its release, until its min hold ends. A `detached` one has no session,
-   * and shares its lock with at most one claim that has resumed it.
-   * @type {'waits' | 'holds' | 'lingers' | 'detached' | 'ended'}
+   * A claim `lingers` after its release, until its min hold ends. A `parked` one has no session,
+   * and holds its locks for a ticket.
+   * @type {'waits' | 'holds' | 'lingers' | 'parked' | 'ended'}
    */
   state = 'waits';
   /** @type {string[]} */
@@ -30,7 +31,7 @@ class Claim {
   /** By the global clock, which a test framework can replace. */
   grantedAt = 0;
   requestedAt = Date.now();
-  /** Only of a detached hold. */
+  /** Only of a parked claim. */
   endsAt = 0;
   /** @type {'unwatched' | 'watched' | 'notified'} */
   watch = 'unwatched';
@@ -42,6 +43,11 @@ class Claim {
   minHold = new TimerGroup();
   /** @type {FakeJob | undefined} */
   job;
+  /**
+   * Only of a parked or a resumed claim.
+   * @type {FakeTicket | undefined}
+   */
+  ticket;
 
   claimant;
   /** The request's ID, which is also the grant's. */
@@ -82,11 +88,6 @@ class FakeLock {
 
   get isUnused() {
     return this.holders.size === 0 && this.waiters.size === 0;
-  }
-
-  /** The hold that a detach has left, if any. */
-  get detached() {
-    return [...this.holders.keys()].find(({ state }) => state === 'detached');
   }
 
   /** A semaphore's limit: the lowest among its holders. */
@@ -147,12 +148,11 @@ class FakeLock {
    */
   blockerOf(claim, spec) {
     const { name } = spec;
-    const host = claim.command.resume ? this.detached : undefined;
-    const holder = [...this.holders.keys()].find(other => other !== host);
+    const [holder] = this.holders.keys();
     if (holder && !fits(spec, [...this.holders.values()])) {
       const { who, why } = holder.command;
       const held = { name, role: 'holder', for_ms: Date.now() - holder.grantedAt };
-      if (holder.state !== 'detached') {
+      if (holder.state !== 'parked') {
         return { ...held, who: holder.title, why };
       }
       return {

@@ -6,7 +6,7 @@ const { Claim } = require('./claim.js');
 const { Values } = require('./values.js');
 
 /** @import { Address, Connection, ConnectionHandler } from '../cluster.js' */
-/** @import { AcquireCommand, Command, LockState, Message } from '../protocol.js' */
+/** @import { AcquireCommand, Command, DetachCommand, LockState, Message } from '../protocol.js' */
 /** @import { OpenCommand, Result, StoreCommand } from '../protocol.js' */
 /** @import { Claimant } from './claim.js' */
 /** @import { LockTable } from './table.js' */
@@ -85,7 +85,7 @@ class FakeSession {
    */
   #claims = new Map();
   /**
-   * The holds that its detaches have left, by request ID, for an abandon.
+   * The parked claims that an abandon of their detach would end, by request ID.
    * @type {Map<number, Claim>}
    */
   #detached = new Map();
@@ -141,17 +141,16 @@ class FakeSession {
       case 'abandon':
         return this.#abandon(command.target);
       case 'detach':
-        return this.#withClaim(command.grant, claim => {
-          this.#detached.set(id, this.#table.detach(claim, command.hold_key, command.max_hold_ms));
-        });
+        return this.#detach(id, command);
+      case 'finish':
+        return this.#table.finish(command);
       case 'release':
         return this.#withClaim(command.grant, claim => {
           if (command.end) {
             claim.job?.report(claim.tokens[0], command.end);
           }
-          const { detached } = this.#table.lock(claim.names[0]);
-          if (command.frees && detached) {
-            this.#table.end(detached);
+          if (command.frees && claim.ticket) {
+            claim.ticket.isFinished = true;
           }
           return command.void ? this.#table.abandon(claim) : this.#table.release(claim);
         });
@@ -177,6 +176,24 @@ class FakeSession {
         this.destroy();
         return OK;
     }
+  }
+
+  /**
+   * @param {number} id
+   * @param {DetachCommand} command
+   * @returns {Result}
+   */
+  #detach(id, command) {
+    const claim = this.#claims.get(Number(command.grant));
+    if (!claim) {
+      return NOT_HELD;
+    }
+    const ticket = this.#table.detach(claim, command);
+    if (ticket.keepsEarlier) {
+      return { ...OK, keeps_ticket: true };
+    }
+    this.#detached.set(id, ticket.claim);
+    return OK;
   }
 
   /** @param {number} target The ID of an acquire or a detach. */

@@ -2,10 +2,13 @@
 'use strict';
 
 const { marginOf } = require('../lease.js');
-const { Claim, FakeLock } = require('./claim.js');
+const { namesOfTicket } = require('../protocol.js');
+const { FakeLock } = require('./claim.js');
 const { FakeJob } = require('./jobs.js');
+const { FakeTicket } = require('./ticket.js');
 
-/** @import { Result } from '../protocol.js' */
+/** @import { DetachCommand, FinishCommand, Result } from '../protocol.js' */
+/** @import { Claim } from './claim.js' */
 
 const BUSY = 'the lock is held, or an earlier request waits for it';
 
@@ -15,11 +18,21 @@ const DEADLOCK = {
   error: 'deadlock: this acquire would wait forever; release your locks and start over',
 };
 
+/** @type {Result} */
+const TICKET_ENDED = { status: 'not_held', error: 'the ticket has ended' };
+/** @type {Result} */
+const OTHER_LOCKS = { status: 'invalid', error: 'the ticket is for other locks' };
+
 class LockTable {
   /** @type {Map<string, FakeLock>} */
   #locks = new Map();
   /** @type {Map<string, FakeJob>} */
   #jobs = new Map();
+  /**
+   * By key.
+   * @type {Map<string, FakeTicket>}
+   */
+  #tickets = new Map();
   #lastToken = 0;
 
   /**
@@ -86,27 +99,44 @@ class LockTable {
   }
 
   /**
-   * Replaces a grant, and the hold that it has resumed, by a detached hold, and returns that.
+   * Passes a grant to a new ticket, and returns that.
    * @param {Claim} claim
-   * @param {string} key
-   * @param {number} maxHold In milliseconds.
+   * @param {DetachCommand} command
    */
-  detach(claim, key, maxHold) {
-    const { locks, who, why } = claim.command;
-    const { ttl, label } = claim.claimant;
-    const hold = new Claim(
-      { ttl, label, notify() {}, forget() {} },
-      0,
-      { op: 'acquire', locks, wait_ms: 0, salt: 0, who, why, hold_key: key },
-      [],
-    );
-    const replaced = [...this.lock(locks[0].name).holders.keys()];
-    this.#grant(hold);
-    hold.state = 'detached';
-    hold.endsAt = Date.now() + maxHold;
-    hold.maxHold.start(maxHold, () => this.end(hold));
-    replaced.forEach(holder => this.#remove(holder));
-    return hold;
+  detach(claim, command) {
+    const ticket = new FakeTicket(claim, command, command.max_hold_ms);
+    this.#park(ticket);
+    this.#tickets.set(ticket.key, ticket);
+    ticket.deadline.start(command.max_hold_ms, () => {
+      if (!ticket.isResumed) {
+        this.end(ticket.claim);
+      }
+    });
+    return ticket;
+  }
+
+  /**
+   * Frees a ticket's locks now, or at the end of its worker's grant.
+   * @param {FinishCommand} command
+   * @returns {Result}
+   */
+  finish(command) {
+    const ticket = this.#validTicket(command);
+    if (!ticket?.hasNames(namesOfTicket(command))) {
+      return ticket ? OTHER_LOCKS : TICKET_ENDED;
+    }
+    ticket.isFinished = true;
+    // fault:javascript-fake-discard-ends-work !ticket.isResumed -> true
+    if (!ticket.isResumed) {
+      this.end(ticket.claim);
+    }
+    return { status: 'ok' };
+  }
+
+  /** @param {{ hold_key?: string, stage?: number }} command */
+  #validTicket({ hold_key: key = '', stage = 0 }) {
+    const ticket = this.#tickets.get(key);
+    return ticket && stage >= ticket.stage ? ticket : undefined;
   }
 
   /**
@@ -114,13 +144,52 @@ class LockTable {
    * @returns {Result}
    */
   #resume(claim) {
-    const { detached, holders } = this.lock(claim.names[0]);
-    const hasTicket = detached?.command.hold_key === claim.command.hold_key;
-    if (hasTicket && holders.size === 1) {
-      return this.#grant(claim);
+    const ticket = this.#validTicket(claim.command);
+    const refusal = ticket && this.#refusalToResume(claim, ticket);
+    if (!ticket || refusal) {
+      this.#remove(claim);
+      return refusal ?? TICKET_ENDED;
     }
-    this.#remove(claim);
-    return hasTicket ? this.#blocked('busy', claim) : { status: 'not_held' };
+    ticket.stage = claim.command.stage ?? 0;
+    return this.#pass(ticket, claim);
+  }
+
+  /**
+   * @param {Claim} claim
+   * @param {FakeTicket} ticket
+   * @returns {Result | undefined}
+   */
+  #refusalToResume(claim, ticket) {
+    const { locks } = claim.command;
+    if (!ticket.hasNames(claim.names)) {
+      return OTHER_LOCKS;
+    }
+    if (ticket.isResumed) {
+      const isMutex = locks.length === 1 && !locks[0].mode; // or another holder might be first
+      return isMutex ? this.#blocked('busy', claim) : { status: 'busy', error: BUSY };
+    }
+    return locks.every(spec => ticket.hasLock(spec)) ? undefined : OTHER_LOCKS;
+  }
+
+  /** @param {FakeTicket} ticket */
+  #park(ticket) {
+    const parked = ticket.newParkedClaim();
+    this.#pass(ticket, parked);
+    parked.state = 'parked';
+  }
+
+  /**
+   * Replaces the holder of a ticket's locks. No waiter is served in between.
+   * @param {FakeTicket} ticket
+   * @param {Claim} next
+   */
+  #pass(ticket, next) {
+    const previous = ticket.claim;
+    ticket.claim = next;
+    next.ticket = ticket;
+    const result = this.#grant(next);
+    this.#remove(previous);
+    return result;
   }
 
   /**
@@ -139,10 +208,15 @@ class LockTable {
   }
 
   /**
-   * Ends a claim and its min hold, and serves the waiters behind it.
+   * Ends a claim and its min hold, and serves the waiters behind it. A resumed claim's locks are
+   * parked instead, unless its ticket is finished or past its deadline.
    * @param {Claim} claim
    */
   end(claim) {
+    if (claim.ticket?.claim === claim && claim.ticket.staysDetached) {
+      this.#park(claim.ticket);
+      return;
+    }
     this.#remove(claim);
     this.#serveWaiters(claim.names);
   }
@@ -285,6 +359,10 @@ class LockTable {
    */
   #remove(claim, unreported = 'lost') {
     claim.job?.remove(claim, unreported);
+    if (claim.ticket?.claim === claim) {
+      claim.ticket.deadline.cancel();
+      this.#tickets.delete(claim.ticket.key);
+    }
     claim.state = 'ended';
     claim.timeout.cancel();
     claim.maxHold.cancel();
