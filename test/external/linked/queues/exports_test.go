@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -128,7 +129,6 @@ func (tr *trial) runBusy(t *testing.T) {
 
 func (tr *trial) runRevoked(t *testing.T) {
 	j := tr.start(script{"enqueue upload": {revoke}})
-	tr.await(t, func() bool { return j.count("deliver upload") > 0 }, j.String)
 	tr.settle(t, j)
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
@@ -198,49 +198,46 @@ func (tr *trial) start(s script) *job {
 	return j
 }
 
-// settle waits until the faults have healed, the queue is empty, and every lock is explained.
+// settle waits until the faults have healed and the queue is empty, and checks the jobs' locks.
 func (tr *trial) settle(t *testing.T, jobs ...*job) {
 	t.Helper()
-	unexplained := func() []*job {
-		return slices.DeleteFunc(slices.Clone(jobs), func(j *job) bool { return j.count("busy") > 0 && j.outcome() != "" })
-	}
+	// A message that Celery is fetching is in none of its keys, so one poll proves too little.
+	// After a minute of polls, every dead session has ended, and every client has reconnected.
+	const pollsMin, pollsMax = 3, 600
 	isCut := func(h *host) bool { return h.cuts > 0 }
-	drainedPolls := 0
+	isStarting := func(j *job) bool { return j.count("busy") == 0 }
+	isUnexplained := func(j *job) bool { return !j.isFree() && j.outcome() == "" }
+	polls := 0
 	tr.await(t, func() bool {
-		// A message that Celery is fetching is in none of its keys, so one poll proves too little.
-		drainedPolls++
-		if slices.ContainsFunc(tr.hosts, isCut) || !tr.app.isDrained() {
-			drainedPolls = 0
+		polls++
+		if slices.ContainsFunc(tr.hosts, isCut) || slices.ContainsFunc(jobs, isStarting) || !tr.app.isDrained() {
+			polls = 0
 		}
-		left := unexplained()
-		if drainedPolls > 300 && len(jobs) > 1 {
-			tr.explainLostFetches(left)
-		}
-		isFreedEarly := func(j *job) bool { return j.isFree() && j.count("busy") > 0 }
-		return drainedPolls > 3 && len(slices.DeleteFunc(left, isFreedEarly)) == 0
-	}, func() string { return fmt.Sprint("locks are left behind: ", unexplained()) })
+		return polls > pollsMax || polls > pollsMin && !slices.ContainsFunc(jobs, isUnexplained)
+	}, func() string {
+		return fmt.Sprint("the queue is empty: ", slices.DeleteFunc(slices.Clone(jobs), (*job).isFree))
+	})
 
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
+	if polls > pollsMax && tr.app.lostMessages != nil {
+		lost := tr.app.lostMessages(t)
+		assert.LessOrEqual(t, len(lost), tr.workerKills, "a worker fetches one message at a time")
+		for _, j := range jobs {
+			hasTicket := func(message string) bool { return strings.Contains(message, j.key) }
+			if slices.ContainsFunc(lost, hasTicket) && j.count("leave upload") == 0 {
+				j.lostTicket = "a worker was killed while it fetched the message"
+			}
+		}
+	}
 	for _, j := range jobs {
-		assert.NotEmpty(t, j.outcome(), "the lock was freed too early: %v", j)
+		switch {
+		case isUnexplained(j):
+			t.Errorf("the lock is left behind: %v", j)
+		case j.outcome() == "":
+			t.Errorf("the lock was freed too early: %v", j)
+		}
 		assert.Empty(t, j.violations, j.String())
 		assert.Equal(t, 1, j.count("busy"), j.String())
-	}
-}
-
-// explainLostFetches blames each kill of a whole Celery worker for at most one message that has
-// vanished. Celery pops a message from Redis, and only then records it as unacknowledged.
-func (tr *trial) explainLostFetches(jobs []*job) {
-	if !tr.app.fetchesUnsafely {
-		return
-	}
-	for _, j := range jobs {
-		last := j.events[len(j.events)-1].at.Add(-time.Second) // Redis notices a kill with a delay
-		i := slices.IndexFunc(tr.workerKills, last.Before)
-		if i >= 0 && j.count("leave upload") == 0 {
-			tr.workerKills = slices.Delete(tr.workerKills, i, i+1)
-			j.lostTicket = "a worker was killed while it fetched the message"
-		}
 	}
 }

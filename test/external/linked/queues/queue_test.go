@@ -4,9 +4,12 @@ package queues
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -38,8 +41,8 @@ type application struct {
 
 	// ignoresKills is set if a redelivery after a kill uses no attempt.
 	ignoresKills bool
-	// fetchesUnsafely is set if a killed worker can lose the one message that it is fetching.
-	fetchesUnsafely bool
+	// lostMessages, if set, returns what killed workers have lost. The queue must be drained.
+	lostMessages func(*testing.T) []string
 }
 
 func guideSection(t *testing.T, heading string) markdown.Document {
@@ -56,7 +59,8 @@ func (a *application) addSample(t *testing.T, name, code string, waits ...string
 	for i := 0; i < len(waits); i += 2 {
 		require.Contains(t, code, waits[i])
 	}
-	require.NoError(t, os.WriteFile(filepath.Join(a.dir, name), []byte(strings.NewReplacer(waits...).Replace(code)), 0o600))
+	code = strings.NewReplacer(waits...).Replace(code)
+	require.NoError(t, os.WriteFile(filepath.Join(a.dir, name), []byte(code), 0o600))
 }
 
 func (a *application) addTestdata(t *testing.T, name string) {
@@ -77,29 +81,55 @@ func inTree(t *testing.T, path string) string {
 	return found
 }
 
-// startRedis returns a server's URL, and a function that reports whether none of the keys exists.
-func startRedis(t *testing.T, keys ...string) (url string, isDrained func() bool) {
-	server := redistest.Start(t, false)
-	return server.URL(), func() bool {
+// hasNone returns a function that reports whether none of the keys exists.
+func hasNone(t *testing.T, server *redistest.Server, keys ...string) func() bool {
+	return func() bool {
 		existing, err := server.Client.Exists(t.Context(), keys...).Result()
 		return err == nil && existing == 0
 	}
 }
 
 func installCelery(t *testing.T) *application {
-	section := guideSection(t, "Celery")
-	url, isDrained := startRedis(t, "celery", "unacked")
+	section, server := guideSection(t, "Celery"), redistest.Start(t, false, "--auto-aof-rewrite-percentage", "0")
 	a := &application{
-		dir:       t.TempDir(),
-		env:       []string{"REDIS_URL=" + url, "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=" + inTree(t, "clients/python/src")},
-		producer:  pythonProducer(t, "import exports", "exports.start_export"),
-		worker:    celeryWorker(t, section),
-		isDrained: isDrained, ignoresKills: true, fetchesUnsafely: true,
+		dir: t.TempDir(),
+		env: []string{
+			"REDIS_URL=" + server.URL(), "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=" + inTree(t, "clients/python/src"),
+		},
+		producer:     pythonProducer(t, "import exports", "exports.start_export"),
+		worker:       celeryWorker(t, section),
+		isDrained:    hasNone(t, server, "celery", "unacked"),
+		ignoresKills: true,
+		lostMessages: func(t *testing.T) []string { return lostByCelery(t, server) },
 	}
 	a.addTestdata(t, "myapp.py")
 	a.addSample(t, "exports.py", section.Sample("python"), "countdown=5", "countdown=1",
 		`"visibility_timeout": 300`, `"visibility_timeout": 20, "unacked_mutex_expire": 20`)
 	return a
+}
+
+// lostByCelery finds the messages that were pushed, and never recorded as unacknowledged. A Celery
+// worker pops a message before it records it, so a kill in between loses that message.
+func lostByCelery(t *testing.T, server *redistest.Server) []string {
+	config, err := server.Client.ConfigGet(t.Context(), "dir").Result()
+	require.NoError(t, err)
+	files, _ := filepath.Glob(filepath.Join(config["dir"], "*", "*.incr.aof"))
+	require.Len(t, files, 1)
+	log, err := os.ReadFile(files[0])
+	require.NoError(t, err)
+	const length = `\r\n\$\d+\r\n`
+	push := `[LR]PUSH` + length + `celery` + length + `(.*"delivery_tag": "([\w-]+)".*)`
+	record := `HSET` + length + `unacked` + length + `([\w-]+)`
+	lost := make(map[string]string) // by delivery tag
+	for _, m := range regexp.MustCompile(push+"|"+record).FindAllStringSubmatch(string(log), -1) {
+		if message, pushed, recorded := m[1], m[2], m[3]; pushed != "" {
+			lost[pushed] = message
+		} else {
+			require.Contains(t, lost, recorded, "want a push before each record")
+			delete(lost, recorded)
+		}
+	}
+	return slices.Collect(maps.Values(lost))
 }
 
 func pythonProducer(t *testing.T, imports, start string) []string {
@@ -113,15 +143,14 @@ func celeryWorker(t *testing.T, section markdown.Document) []string {
 }
 
 func installBullMQ(t *testing.T) *application {
-	section := guideSection(t, "BullMQ")
-	url, isDrained := startRedis(t, "bull:exports:wait", "bull:exports:active", "bull:exports:delayed")
+	section, server := guideSection(t, "BullMQ"), redistest.Start(t, false)
 	a := &application{
 		dir: t.TempDir(),
-		env: []string{"REDIS_URL=" + url},
+		env: []string{"REDIS_URL=" + server.URL()},
 		producer: []string{"node", "--input-type=module", "-e",
 			"import { startExport } from './exports.mjs'; import { produce } from './myapp.mjs'; await produce(startExport);"},
 		worker:    strings.Fields(section.Sample("sh")),
-		isDrained: isDrained,
+		isDrained: hasNone(t, server, "bull:exports:wait", "bull:exports:active", "bull:exports:delayed"),
 	}
 	modules := filepath.Join(a.dir, "node_modules")
 	require.NoError(t, os.Mkdir(modules, 0o700))

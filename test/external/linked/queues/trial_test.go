@@ -49,7 +49,7 @@ type trial struct {
 	processes   []*process
 	jobs        []*job // by ID
 	kills       int
-	workerKills []time.Time // of whole workers
+	workerKills int // of whole process groups
 	partitions  int
 }
 
@@ -249,7 +249,7 @@ func (tr *trial) kill(a actor) {
 	target := a.pid
 	if a.pid == a.PID() {
 		target = -a.pid
-		tr.workerKills = append(tr.workerKills, time.Now())
+		tr.workerKills++
 	}
 	a.killed[a.pid] = true
 	assert.NoError(tr.t, syscall.Kill(target, syscall.SIGKILL))
