@@ -98,24 +98,33 @@ func falsify(o *history.Op, rng *rand.Rand) {
 	}
 }
 
+func TestRandomDetaches(t *testing.T) {
+	testRandomService(t, 1500, func(rng *rand.Rand) func(uint64) history.Op { return (&detachingService{rng: rng}).execute })
+}
+
 // A correct service's histories pass. With one false result, the checker's shortcuts agree with a
 // search of every order of all operations.
-func TestRandomDetaches(t *testing.T) {
+func testRandomService(t *testing.T, runs int, start func(*rand.Rand) (execute func(n uint64) history.Op)) {
 	violated := 0
-	const runs = 1500
 	for seed := range uint64(runs) {
-		s := &detachingService{rng: rand.New(rand.NewPCG(seed, 0))}
+		rng := rand.New(rand.NewPCG(seed, 0))
+		execute := start(rng)
 		var h history.History
 		for n := range uint64(14) {
-			h = append(h, s.execute(n+2))
+			h = append(h, execute(n+2))
 		}
 		require.Empty(t, Linearizable(h, time.Minute).Findings, "seed %d", seed)
 		require.Empty(t, Witnessed(h).Findings, "seed %d", seed)
+		if seed < 150 { // it costs another search
+			require.Empty(t, FalseContradictions(addLapses(h)), "seed %d", seed)
+		}
 
-		falsify(&h[s.rng.IntN(len(h))], s.rng)
+		falsify(&h[rng.IntN(len(h))], rng)
 		var ops []porcupine.Operation
 		all := slices.DeleteFunc(addLapses(slices.Clone(h)), func(o history.Op) bool {
-			return o.Kind == history.Inspect && o.Status == history.Unknown
+			// The handoff of a grant that never existed gives no ticket.
+			granted := slices.ContainsFunc(h, func(a history.Op) bool { return mayGrant(&a) && a.Grant == o.Grant })
+			return o.Kind == history.Inspect && o.Status == history.Unknown || o.Follows != 0 && o.Status != history.OK && !granted
 		})
 		for i := range all {
 			ops = append(ops, porcupine.Operation{Input: &all[i], Call: all[i].Call, Return: all[i].End()})
