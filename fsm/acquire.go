@@ -66,8 +66,10 @@ func (s *State) acquire(ss *session, c *api.Command, hash uint64) api.Result {
 		}
 	}
 	by := s.requester(to, c)
-	if refusal := s.checkAcquireLimits(to, by, c); refusal.Status != 0 { // veto
-		return refusal
+	if !c.Resume || s.level < api.LevelParks { // resume checks that itself
+		if refusal := s.checkAcquireLimits(to, by, c); refusal.Status != 0 { // veto
+			return refusal
+		}
 	}
 	r := request{
 		holder: holder{session: to.id, owner: c.Owner}, identity: by, turn: turnLast,

@@ -148,12 +148,16 @@ func (s *State) detach(ss *session, c *api.Command) api.Result {
 	if host := s.hostOf(g.name, hash); host != nil {
 		own = ticketOfHost(host)
 	}
+	//fault:handoff-goes-back-a-stage false
+	if own != nil && c.Stage <= own.stage {
+		return api.Result{Status: api.StatusInvalid}
+	}
 	t := &ticket{
 		hash: hash, stage: c.Stage, since: g.since, owner: api.DetachedValue(hash, s.labelOf(g.session), g.owner),
 		identity: g.identity.Title(), from: g.id, isOnly: true,
 	}
 	//fault:handoff-ends-earlier-ticket false
-	if own != nil && !own.finished && own.stage < c.Stage {
+	if own != nil && !own.finished {
 		t.stage, t.owner, t.isOnly = own.stage, own.owner, false
 	}
 	s.endHost(g.name)
@@ -240,6 +244,11 @@ func (s *State) resume(r *request, c *api.Command) api.Result {
 			s.noteBusy(r, c, busy)
 		}
 		return busy
+	}
+	// A backlog that has used up its identity's quota must be able to drain.
+	if excess := s.checkAcquireLimits(s.session(r.session), r.identity, c); excess.Status != 0 &&
+		(excess.Limit != api.LimitGrants || r.identity != g.identity) {
+		return excess
 	}
 	rows := s.namesOf(g.session, g.id)
 	for i := range c.Specs {

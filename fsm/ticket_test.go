@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // Before finalization, each command fails alone, and the grant stays.
@@ -80,6 +81,26 @@ func TestHostsOutlastFinalization(t *testing.T) {
 			}
 		})
 	}
+}
+
+//fault:handoff-goes-back-a-stage
+func TestHandOffGoesForward(t *testing.T) {
+	s := New()
+	play(t, s, "open a", "s1#1 acquire x", "s1#2 detach g1 name=x holdkey=k stage=2 max=1m",
+		"s1#3 acquire x resume holdkey=k stage=2")
+	assert.Equal(t, api.StatusInvalid, play(t, s, "s1#4 detach g3 name=x holdkey=k stage=1 max=1m").Status)
+	assert.Equal(t, api.StatusInvalid, play(t, s, "s1#5 detach g3 name=x holdkey=k stage=2 max=1m").Status)
+}
+
+// A resume adds no grant, unless it moves the locks to another identity.
+func TestResumeAtTheQuota(t *testing.T) {
+	s := New()
+	play(t, s, "open a identity=a", "open b identity=b", "s1#1 acquire x", "s1#2 detach g1 name=x holdkey=k max=1m")
+	s.quotas.Add(nil, quota.Grants, quota.GrantsMax)
+	assert.Equal(t, api.StatusLimit, play(t, s, "s1#3 acquire y").Status)
+	assert.Equal(t, api.StatusLimit, play(t, s, "s2#1 acquire x resume holdkey=k").Status)
+	assert.Equal(t, api.StatusNotHeld, play(t, s, "s2#2 acquire x resume holdkey=ended").Status)
+	assert.Equal(t, api.StatusOK, play(t, s, "s1#4 acquire x resume holdkey=k").Status)
 }
 
 // Tickets meet each feature that looks at holders.

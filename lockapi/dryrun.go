@@ -69,8 +69,9 @@ func otherKind(l *api.LockView, wanted api.Kind) api.Kind {
 	}
 	first := &l.Holders[0]
 	note, noted := admin.NoteOf(first) // a remote view lacks ByValue
+	isManual := noted && note.Operation != admin.NoteRun && note.Operation != admin.NoteDetached
 	switch permits := first.Mode == api.Counted; {
-	case first.ByValue, noted && note.Operation != admin.NoteRun, permits == (wanted == api.KindSemaphore):
+	case first.ByValue, isManual, permits == (wanted == api.KindSemaphore):
 		return 0
 	case permits:
 		return api.KindSemaphore

@@ -49,8 +49,8 @@ var (
 	// ErrNotHeld means the grant does not exist, or no longer does. Nothing changed.
 	ErrNotHeld = backend.ErrNotHeld
 
-	// ErrHoldEnded means Client.Resume found no hold for the ticket: it was freed, revoked or
-	// detached again, or its max hold has expired. A retry is futile. It does not prove that the
+	// ErrHoldEnded means that the ticket of Client.Resume is no longer valid: its lock was freed,
+	// discarded, revoked or handed on, or its max hold has expired. A retry is futile. It does not prove that the
 	// work was done: check that, and acquire the lock anew if it was not.
 	ErrHoldEnded = backend.ErrHoldEnded
 

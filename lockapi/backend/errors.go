@@ -27,9 +27,9 @@ var (
 	ErrNotRun = errors.New("not run: the slot has not succeeded, and cannot start now")
 	// ErrNotHeld: there is no such grant.
 	ErrNotHeld = errors.New("not held: no such grant; nothing was changed")
-	// ErrHoldEnded: no detached hold has the ticket.
-	ErrHoldEnded = errors.New("hold ended: the ticket's lock was freed, revoked or detached again, or its max hold " +
-		"expired; that does not prove that the work was done")
+	// ErrHoldEnded: the ticket is no longer valid.
+	ErrHoldEnded = errors.New("hold ended: the ticket's lock was freed, discarded, revoked or handed on, or its max " +
+		"hold expired; that does not prove that the work was done")
 	// ErrSessionGone: the session has ended, and its grants with it.
 	ErrSessionGone = errors.New("session gone: it expired, was closed, or was ended by an operator")
 	// ErrBadSecret: the session's secret is wrong. A secret is bound to an identity, so this is

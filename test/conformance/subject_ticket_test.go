@@ -50,10 +50,7 @@ func (s *subject) frees(r clientdriver.Request, h *hold) bool {
 
 // nextTicket returns the ticket of a detach or a handoff.
 func (s *subject) nextTicket(r clientdriver.Request, h *hold) *ticket.Ticket {
-	switch {
-	case h.ticket != nil && s.bug == "keeps its ticket":
-		return h.ticket
-	case h.ticket != nil && r.Op == "hand_off" && s.bug != "hands off with a new key":
+	if h.ticket != nil && (r.Op == "hand_off" && s.bug != "hands off with a new key" || s.bug == "keeps its ticket") {
 		return h.ticket.Next()
 	}
 	var specs []api.LockSpec

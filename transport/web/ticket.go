@@ -71,6 +71,9 @@ func (s *Server) detach(w http.ResponseWriter, r *http.Request, name string) err
 		return &httpError{http.StatusConflict, result.Status.String(), "this grant cannot be detached: acquire it " +
 			"without min_hold_ms or, if it was resumed, send its ticket too"}
 	}
+	if err == nil && result.Status == api.StatusInvalid && q.Ticket != nil {
+		return invalid("ticket must be the one that this grant has resumed")
+	}
 	if err := outcome(nil, result, err); err != nil {
 		return err
 	}

@@ -194,7 +194,7 @@ class Finishes {
       }
       const result = await attemptFinish(this.#session, finish.ticket);
       finish.isBusy = result.status === 'busy';
-      if (finish.isBusy) {
+      if (finish.isBusy || result.status === 'limit') {
         await new Promise(resolve => timers.setTimeout(resolve, pause).unref());
         pause = Math.min(2 * pause, PAUSE.max);
       } else if (result.status === 'ok' || result.status === 'not_held') {

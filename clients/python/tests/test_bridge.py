@@ -161,6 +161,8 @@ class BridgeTest(unittest.TestCase):
         with self.client(f"local://{self.dir}?level=1") as sender, sender.lock("a") as grant:
             self.assertRaisesRegex(lockd.Unsupported, "level=2", grant.detach, 600)
             grant.check()
+            pid = bridge_of(sender)._pid
+        until(lambda: is_reaped(pid))  # the level rises only while no process has the directory
         url = f"local://{self.dir}?level=2&ephemeral=true"
         with self.client(url) as sender, sender.lock("a") as grant:
             ticket = grant.detach(10 * PATIENCE)

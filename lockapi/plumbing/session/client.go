@@ -40,6 +40,8 @@ type Client struct {
 	hasOverdue atomic.Bool // some function's release has become a pending one
 	hasOpened  atomic.Bool // some session has opened
 
+	untilClosing context.Context // ends when closing is set
+	setClosing   context.CancelFunc
 	running      *running
 	closeLater   sync.Once // starts the goroutine that closes a drained client
 	unreported   unreported
@@ -78,6 +80,7 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 		c.now = bootclock.System()
 	}
 	c.running = newRunning()
+	c.untilClosing, c.setClosing = context.WithCancel(context.Background())
 	c.async = async.Of(c.backend)
 	c.dialer, _ = c.backend.(dialer)
 	c.store, _ = c.backend.(externalStore)
@@ -158,6 +161,7 @@ func (c *Client) closeDrained(ctx context.Context) error {
 	c.closing = true
 	s := c.current
 	c.mu.Unlock()
+	c.setClosing()
 	ctx, cancel := withWithdrawTimeout(ctx) // a deferred Close often gets an ended context, which would send nothing
 	defer cancel()
 	if !first {

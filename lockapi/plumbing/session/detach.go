@@ -59,9 +59,13 @@ func (g *Grant) HandOff(
 	if g.ticket != nil {
 		t = g.ticket.Next()
 	}
+	c := g.session.client
 	keepsTicket, err := g.detach(ctx, t, maxHold)
 	if err != nil {
 		return nil, err
+	}
+	if !keepsTicket {
+		defer c.finishes.expect(t)()
 	}
 	isEnqueued := false
 	defer func() { // also after a panic
@@ -69,7 +73,7 @@ func (g *Grant) HandOff(
 		if !isEnqueued && !keepsTicket {
 			patient, cancel := context.WithTimeout(context.WithoutCancel(ctx), g.TTL())
 			defer cancel()
-			_ = g.session.client.finish(t).await(patient) // it continues, and logs a refusal
+			_ = c.finish(t).await(patient) // it continues, and Close reports a refusal
 		}
 	}()
 	failure = enqueue(ctx, t.Text())
@@ -81,6 +85,9 @@ func (g *Grant) HandOff(
 func (g *Grant) detach(ctx context.Context, t *ticket.Ticket, maxHold time.Duration) (keepsTicket bool, err error) {
 	s := g.session
 	if err := cmp.Or(s.client.checkDetaches(), checkMaxHold(maxHold), g.endedError(), g.checkDetachable()); err != nil {
+		return false, err
+	}
+	if err := g.awaitDecided(ctx); err != nil { // an abandoned upgrade has another ID until it is undone
 		return false, err
 	}
 	within, release := backend.Join(ctx, s.ctx)

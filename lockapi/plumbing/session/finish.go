@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,13 +18,31 @@ import (
 // sent in one session after another, whether or not a caller waits for it. It follows a success whose
 // release has failed, a detach that could not be withdrawn, a failed enqueue, and Client.Discard.
 
-// ErrNotFreed means that the client was closed before the service confirmed the end of a ticket.
-var ErrNotFreed = errors.New("the lock might stay held for its ticket")
+// errNotFreed means that the client was closed before the service confirmed the end of a ticket.
+var errNotFreed = errors.New("the lock might stay held for its ticket")
 
-// finishes are the finishes in progress.
+// finishes is what Close must know about tickets.
 type finishes struct {
-	mu  sync.Mutex // guards all
-	all map[string]*pendingFinish
+	mu       sync.Mutex // guards the fields below
+	all      map[string]*pendingFinish
+	expected map[*ticket.Ticket]chan struct{} // see expect
+	refusal  error                            // of the first finish that no program has asked for
+}
+
+// expect makes Close wait until end is called, because the ticket's enqueue might still fail.
+func (f *finishes) expect(t *ticket.Ticket) (end func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.expected == nil {
+		f.expected = make(map[*ticket.Ticket]chan struct{})
+	}
+	f.expected[t] = make(chan struct{})
+	return func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		close(f.expected[t])
+		delete(f.expected, t)
+	}
 }
 
 // A pendingFinish ends one ticket.
@@ -38,11 +57,14 @@ func (c *Client) Discard(ctx context.Context, t *ticket.Ticket) error {
 	if err := c.checkDetaches(); err != nil {
 		return err
 	}
-	return c.finish(t).await(ctx)
+	return c.startFinish(t, true).await(ctx)
 }
 
-// finish ends a ticket in the background, or joins the finish that already does.
-func (c *Client) finish(t *ticket.Ticket) *pendingFinish {
+// finish ends a ticket that the client is responsible for, in the background.
+func (c *Client) finish(t *ticket.Ticket) *pendingFinish { return c.startFinish(t, false) }
+
+// startFinish begins a finish, or returns the one that is in progress for the ticket.
+func (c *Client) startFinish(t *ticket.Ticket, isDiscard bool) *pendingFinish {
 	all, text := &c.finishes, t.Text()
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -52,11 +74,15 @@ func (c *Client) finish(t *ticket.Ticket) *pendingFinish {
 	f := &pendingFinish{ticket: t, done: make(chan struct{})}
 	isStarted := c.Go(func() {
 		f.err = c.sendFinish(t)
-		if f.err != nil && !errors.Is(f.err, backend.ErrClosed) { // Close reports that
+		isRefused := f.err != nil && !errors.Is(f.err, backend.ErrClosed) // Close has reported the other
+		if isRefused {
 			c.backgroundLog.Warn("lockd: cannot end a ticket, so its lock stays held", "name", t.Specs[0].Name, "cause", f.err)
 		}
 		all.mu.Lock()
 		defer all.mu.Unlock()
+		if isRefused && !isDiscard {
+			all.refusal = cmp.Or(all.refusal, f.err)
+		}
 		delete(all.all, text)
 		close(f.done)
 	})
@@ -92,8 +118,8 @@ func (c *Client) sendFinish(t *ticket.Ticket) error {
 		switch {
 		case err == nil, errors.Is(err, backend.ErrNotHeld):
 			return nil
-		case errors.Is(err, backend.ErrNotAcquired):
-			wait.For(s.ctx, nil, backend.PauseAfter(err, n))
+		case errors.Is(err, backend.ErrNotAcquired), errors.Is(err, backend.ErrLimit): // its old session can count
+			wait.For(c.untilClosing, nil, backend.PauseAfter(err, n))
 		case !errors.Is(err, backend.ErrSessionGone):
 			return err
 		}
@@ -129,13 +155,23 @@ func (s *Session) call(c api.Command) (api.Result, error) {
 	return r, backend.ErrorOf(r)
 }
 
-// awaitFinishes waits for the releases that free resumed locks, and then for the finishes: see
-// awaitOnClose. It logs each one that is left, because Close is often deferred.
+// awaitFinishes waits until no ticket is left to this client: see awaitOnClose. It logs each one that
+// is, because Close is often deferred.
 func (c *Client) awaitFinishes(ctx context.Context) error {
-	//fault:close-drops-finish true
-	if len(c.unfinished()) == 0 {
+	var cause error
+	//fault:close-drops-finish false
+	if len(c.unfinished()) > 0 {
+		cause = c.awaitUnfinished(ctx)
+	}
+	c.finishes.mu.Lock()
+	defer c.finishes.mu.Unlock()
+	if cause = cmp.Or(cause, c.finishes.refusal); cause == nil {
 		return nil
 	}
+	return fmt.Errorf("%w: %w: %w", errNotFreed, backend.ErrUnknown, cause)
+}
+
+func (c *Client) awaitUnfinished(ctx context.Context) error {
 	done, stop := make(chan struct{}), make(chan struct{})
 	defer close(stop)
 	go func() {
@@ -153,13 +189,13 @@ func (c *Client) awaitFinishes(ctx context.Context) error {
 	for _, u := range left {
 		c.alertLog.Warn("lockd: closing before a ticket has ended, so its lock might stay held", "name", u.name)
 	}
-	if cause == nil || len(left) == 0 {
+	if len(left) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: %w: %w", ErrNotFreed, backend.ErrUnknown, cause)
+	return cause
 }
 
-// An unfinishedTicket has a release or a finish in progress.
+// An unfinishedTicket has a release, an enqueue or a finish in progress.
 type unfinishedTicket struct {
 	name string // of its first lock
 	done <-chan struct{}
@@ -181,6 +217,9 @@ func (c *Client) unfinished() (all []unfinishedTicket) {
 	}
 	c.finishes.mu.Lock()
 	defer c.finishes.mu.Unlock()
+	for t, done := range c.finishes.expected {
+		all = append(all, unfinishedTicket{t.Specs[0].Name, done})
+	}
 	for _, f := range c.finishes.all {
 		all = append(all, unfinishedTicket{f.ticket.Specs[0].Name, f.done})
 	}

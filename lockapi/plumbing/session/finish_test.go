@@ -202,3 +202,43 @@ func TestPoolHandsOnItsMembers(t *testing.T) {
 		w.WantIdle("z")
 	})
 }
+
+// A quota passes, but a right that was withdrawn does not, and Close must then say so.
+func TestRefusedFinish(t *testing.T) {
+	for _, refusal := range []error{lockapi.ErrLimit, lockapi.ErrForbidden} {
+		inPairWorld(t, func(t *testing.T, w pairWorld) {
+			w.client, w.line = w.Client(lockapi.Options{TTL: time.Minute})
+			w.Clients = w.Clients[:len(w.Clients)-1]
+			w.succeedInPartition()
+			time.Sleep(2 * time.Minute)
+			w.line.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+				if c.Op == api.OpFinish {
+					return api.Result{}, refusal
+				}
+				return pass()
+			}, nil)
+			time.Sleep(time.Minute)
+			w.line.Heal()
+			if err := w.client.Close(w.Ctx); errors.Is(refusal, lockapi.ErrLimit) {
+				require.NoError(t, err)
+				w.WantIdle("x")
+			} else {
+				require.ErrorIs(t, err, lockapi.ErrUnknown)
+				require.ErrorIs(t, err, refusal)
+			}
+		})
+	}
+}
+
+func TestCloseAwaitsEnqueue(t *testing.T) {
+	inPairWorld(t, func(t *testing.T, w pairWorld) {
+		closed := make(chan error)
+		require.Equal(t, errBroker, w.Acquire(w.mine).HandOff(w.Ctx, maxHold, func(context.Context, string) error {
+			go func() { closed <- w.client.Close(w.Ctx) }()
+			time.Sleep(time.Second)
+			return errBroker
+		}))
+		require.NoError(t, <-closed)
+		w.WantIdle("x")
+	})
+}

@@ -85,14 +85,14 @@ func (g *Grant) releaseFor(ctx context.Context, why releaseReason) error {
 	}
 	hasRelease := g.state.hasRelease()
 	g.release.frees = g.release.frees || c.Frees
-	staysDetached := g.ticket != nil && why == byProgram && !g.release.frees && !errors.Is(cause, errDetached)
+	staysDetached := g.ticket != nil && cause != nil && why != afterFailure && !g.release.frees
 	s.unlock()
 	if started != nil {
 		<-started
 	}
 	switch {
 	//fault:release-hides-that-lock-stays false
-	case staysDetached && !errors.Is(cause, backend.ErrLost):
+	case staysDetached && !errors.Is(cause, errDetached) && !errors.Is(cause, backend.ErrLost):
 		return errStaysDetached
 	case !hasRelease && !errors.Is(cause, backend.ErrLost) && g.run == nil: // a close has released it
 		return nil

@@ -108,8 +108,8 @@ class Finishes:
         status = request.response["status"]
         if status == "ok":
             return [FreeResumed(finish, request.response["grant"])]
-        if status == "busy":
-            self._pause(finish, _BUSY)
+        if status in ("busy", "limit"):
+            self._pause(finish, _BUSY if status == "busy" else str(request.error))
             return []
         if status == "not_held":
             self.confirm(finish)
