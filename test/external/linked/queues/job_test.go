@@ -125,7 +125,7 @@ func (j *job) attempts() (highest int) {
 	return highest
 }
 
-// outcome says why the lock is free, or may await its deadline. It is empty if nothing explains that.
+// outcome returns what explains that the lock is free, or still held. It is empty if nothing does.
 func (j *job) outcome() string {
 	switch {
 	case !j.isFree() && j.lostTicket != "":

@@ -191,31 +191,32 @@ func (tr *trial) execute(o order, j *job, a actor, r *http.Request) order {
 		out, err := exec.Command(tr.lockd.Binary, "revoke", "--force", j.lock,
 			"--endpoints", tr.lockd.Nodes.Endpoints()).CombinedOutput()
 		assert.NoError(tr.t, err, string(out))
-		return proceed
 	case wait, waitAndFail:
 		select {
 		case <-j.released:
 		case <-r.Context().Done():
 		}
-		if o == waitAndFail {
-			return fail
+	case killProcess, killWorker:
+		tr.mu.Lock()
+		defer tr.mu.Unlock()
+		if o == killWorker {
+			a.pid = a.PID()
 		}
-		return proceed
-	}
-	tr.mu.Lock()
-	defer tr.mu.Unlock()
-	switch o {
-	case killProcess:
 		tr.kill(a)
-	case killWorker:
-		tr.kill(actor{a.process, a.PID()})
-	case partition:
+	case partition, hang:
+		tr.mu.Lock()
+		defer tr.mu.Unlock()
 		tr.cut(a.host, longPartition)
-		return proceed
-	case hang:
-		tr.cut(a.host, longPartition)
+	case proceed, fail, twice:
 	}
-	return o
+	switch o {
+	case revoke, wait, partition:
+		return proceed
+	case waitAndFail:
+		return fail
+	default:
+		return o
+	}
 }
 
 // queueRival returns once the rival waits for a job's lock.
