@@ -43,8 +43,8 @@ package fsm
 // Timings and the methods named note* only report. A quota can refuse a request or end a session.
 //
 // Other features also grant, and each has its own check for I1: convert, applyWrite, pass,
-// resumeAsGuest, keyspaceLocks.Enter, keepHold, carry and passerFor. Their holds are counted like any
-// other, so they exclude a plain request.
+// resumeAsGuest, keyspaceLocks.Enter, keepHold, carry and passerFor. Their holds are counted like
+// any other, so they exclude a plain request.
 
 // fitsExclusive reports whether the name has no holds (I1).
 func (l *lock) fitsExclusive() bool {

@@ -8,9 +8,9 @@ import (
 	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
-// A web request takes some locks, and a queue's worker finishes the job. So the grant changes hands.
-// Its names, modes and permits never change, and the queues see nothing. Each holder gets new
-// tokens.
+// A web request takes some locks, and a queue's worker finishes the job. So the grant changes
+// hands. Its names, modes and permits never change, and the queues see nothing. Each holder gets
+// new tokens.
 //
 //	state    event                                   next state
 //	held     OpDetach                                parked: it has a deadline, and no session
@@ -26,8 +26,9 @@ import (
 // resume never waits: the duplicate of a message would do the job again after the first worker.
 //
 // A worker hands its lock to the next stage by an OpDetach with the same key and a higher
-// Command.Stage. Its own ticket stays valid until a later stage has resumed, so that a redelivery can
-// repeat a handoff whose message was never sent. An OpDetach with another key ends the old ticket.
+// Command.Stage. Its own ticket stays valid until a later stage has resumed, so that a redelivery
+// can repeat a handoff whose message was never sent. An OpDetach with another key ends the old
+// ticket.
 //
 // ticket_host.go has the rules below api.LevelParks.
 //
@@ -123,7 +124,8 @@ func (s *State) parkAgain(g *grant, why api.Status) {
 }
 
 func (s *State) specOf(g *grant) api.LockSpec {
-	return api.LockSpec{Name: g.name, Kind: s.lock(g.name).kindOf(g.mode), Mode: g.mode, Permits: g.permits, Limit: g.limit}
+	kind := s.lock(g.name).kindOf(g.mode)
+	return api.LockSpec{Name: g.name, Kind: kind, Mode: g.mode, Permits: g.permits, Limit: g.limit}
 }
 
 // detach executes OpDetach. After a refusal, the grant is unchanged.
@@ -190,7 +192,8 @@ func (s *State) isDetachable(g *grant) bool {
 func (s *State) hasNames(g *grant, specs []api.LockSpec) bool {
 	rows := s.namesOf(g.session, g.id)
 	s.steps += len(rows)
-	return len(rows) == len(specs) && !slices.ContainsFunc(rows, func(row *grant) bool { return !hasName(specs, row.name) })
+	isMissing := func(row *grant) bool { return !hasName(specs, row.name) }
+	return len(rows) == len(specs) && !slices.ContainsFunc(rows, isMissing)
 }
 
 // withdrawDetach ends the parked grant of an abandoned OpDetach, unless a redelivery can resume it.

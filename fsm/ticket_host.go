@@ -9,8 +9,9 @@ import (
 // ticket. A worker resumes it as its guest, and only a release with Command.Frees ends both. Such a
 // host keeps these rules in a state of a higher level, until its next resume: see State.presented.
 //
-// Unlike other guests, a resume never waits, not even for its own owner. No other writer can replace
-// a host that has a guest (State.checkWrite), and no Redis key passes for one (grant.isDetached).
+// Unlike other guests, a resume never waits, not even for its own owner. No other writer can
+// replace a host that has a guest (State.checkWrite), and no Redis key passes for one
+// (grant.isDetached).
 
 // detachToHost executes OpDetach below api.LevelParks.
 func (s *State) detachToHost(ss *session, c *api.Command) api.Result {

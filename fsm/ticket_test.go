@@ -50,11 +50,13 @@ func TestHostsOutlastFinalization(t *testing.T) {
 		holders int
 	}
 	for name, steps := range map[string][]step{
-		"success":    {{"s2#2 release g3 frees", api.StatusOK, 0}},
-		"duplicate":  {{"s1#3 acquire x resume holdkey=k", api.StatusBusy, 2}},
-		"discard":    {{"s1#3 finish x holdkey=k", api.StatusOK, 1}, {"s2#2 release g3", api.StatusOK, 0}},
-		"late":       {{"s2#2 close", api.StatusOK, 1}, {"s1#3 finish x holdkey=k", api.StatusOK, 0}},
-		"new ticket": {{"s2#2 detach g3 name=x holdkey=n max=1m", api.StatusOK, 1}, {"s1#3 finish x holdkey=k", api.StatusNotHeld, 1}},
+		"success":   {{"s2#2 release g3 frees", api.StatusOK, 0}},
+		"duplicate": {{"s1#3 acquire x resume holdkey=k", api.StatusBusy, 2}},
+		"discard":   {{"s1#3 finish x holdkey=k", api.StatusOK, 1}, {"s2#2 release g3", api.StatusOK, 0}},
+		"late":      {{"s2#2 close", api.StatusOK, 1}, {"s1#3 finish x holdkey=k", api.StatusOK, 0}},
+		"new ticket": {
+			{"s2#2 detach g3 name=x holdkey=n max=1m", api.StatusOK, 1}, {"s1#3 finish x holdkey=k", api.StatusNotHeld, 1},
+		},
 		"redelivery": {
 			{"s2#2 release g3", api.StatusOK, 1}, {"s2#3 acquire x resume holdkey=k", api.StatusOK, 1},
 			{"s2#4 release g4", api.StatusOK, 1}, {"s2#5 acquire x resume holdkey=k", api.StatusOK, 1},

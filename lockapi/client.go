@@ -90,12 +90,12 @@ func (c *Client) Session() uint64 { return uint64(c.engine.SessionID()) }
 // keeps all its locks, and closes itself when the last function has returned.
 //
 // Next, Close waits for the results of jobs to be recorded, in the same way but by default for a
-// TTL, and for pending background releases. It waits likewise for the tickets that it must end: after
-// a worker's success, a Discard, or a Grant.HandOff whose enqueue can still fail. If one is left, it
-// logs the lock, and the error matches ErrUnknown. It then ends all grants, and closes the session.
-// If the service has not responded 100 ms after ctx has ended,
-// or within a TTL, the error matches ErrUnknown and a context error. The client is closed
-// regardless, and the session expires with its TTL.
+// TTL, and for pending background releases. It waits likewise for the tickets that it must end:
+// after a worker's success, a Discard, or a Grant.HandOff whose enqueue can still fail. If one is
+// left, it logs the lock, and the error matches ErrUnknown. It then ends all grants, and closes the
+// session. If the service has not responded 100 ms after ctx has ended, or within a TTL, the error
+// matches ErrUnknown and a context error. The client is closed regardless, and the session expires
+// with its TTL.
 //
 // A further call waits in the same way, and returns the result of closing the session.
 func (c *Client) Close(ctx context.Context) error { return wrapError("close", "", c.engine.Close(ctx)) }

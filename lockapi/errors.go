@@ -50,8 +50,8 @@ var (
 	ErrNotHeld = backend.ErrNotHeld
 
 	// ErrHoldEnded means that the ticket of Client.Resume is no longer valid: its lock was freed,
-	// discarded, revoked or handed on, or its max hold has expired. A retry is futile. It does not prove that the
-	// work was done: check that, and acquire the lock anew if it was not.
+	// discarded, revoked or handed on, or its max hold has expired. A retry is futile. It does not
+	// prove that the work was done: check that, and acquire the lock anew if it was not.
 	ErrHoldEnded = backend.ErrHoldEnded
 
 	// ErrSessionGone means the session has ended, and its grants with it. The client opens a new

@@ -1,9 +1,9 @@
 package api
 
-// Behalf says whom an acquire, release, extension or detach is for. A node acts on behalf of clients that
-// have no connection of their own, such as HTTP clients. The node's session (the sender) sequences
-// the command, waits in the queue and receives the event. The grant belongs to another session, or
-// to none.
+// Behalf says whom an acquire, release, extension or detach is for. A node acts on behalf of
+// clients that have no connection of their own, such as HTTP clients. The node's session (the
+// sender) sequences the command, waits in the queue and receives the event. The grant belongs to
+// another session, or to none.
 type Behalf uint8
 
 const (

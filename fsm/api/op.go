@@ -182,7 +182,8 @@ const (
 	OpDetach
 
 	// OpFinish ends the ticket whose names are in Specs. Its locks are freed now or, if a worker has
-	// resumed them, when that grant ends. The status is StatusNotHeld if the ticket is no longer valid.
+	// resumed them, when that grant ends. The status is StatusNotHeld if the ticket is no longer
+	// valid.
 	//
 	//	fields   Specs
 	//	options  HoldKey, Stage

@@ -35,8 +35,8 @@ func (r *Result) WasRecalled() bool { return r.value != 0 }
 // MarkKeepsTicket records that an earlier ticket can still resume the locks of an OpDetach.
 func (r *Result) MarkKeepsTicket() { r.value = 1 }
 
-// KeepsTicket reports whether an earlier ticket can still resume the locks of a successful OpDetach.
-// Otherwise only the new ticket or the deadline can free them.
+// KeepsTicket reports whether an earlier ticket can still resume the locks of a successful
+// OpDetach. Otherwise only the new ticket or the deadline can free them.
 func (r *Result) KeepsTicket() bool { return r.value != 0 }
 
 // SetDetachedSpec adds a lock to the result of an OpDetach.
@@ -46,8 +46,8 @@ func (r *Result) SetDetachedSpec(spec LockSpec) {
 	r.body = string(x.Out)
 }
 
-// DetachedSpec returns a lock of a successful OpDetach on behalf of another. The node needs its mode
-// for the ticket.
+// DetachedSpec returns a lock of a successful OpDetach on behalf of another. The node needs its
+// mode for the ticket.
 func (r *Result) DetachedSpec() (spec LockSpec) {
 	CodeSpec(&codec.Coder[string]{In: r.body, Reads: true}, &spec)
 	return spec

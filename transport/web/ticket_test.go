@@ -58,7 +58,8 @@ func TestTicketWithoutSessions(t *testing.T) {
 	}
 }
 
-// A library's set passes through an HTTP worker with a session, which needs the right to every name.
+// A library's set passes through an HTTP worker with a session, which needs the right to every
+// name.
 func TestTicketOfSet(t *testing.T) {
 	b := newBackend(t)
 	ts := newTestServer(t, b)

@@ -293,7 +293,8 @@ func withdrawnDetachError(why error) error {
 }
 
 // withdrawDetach ends the grant with cause, unless it has ended, and withdraws its undecided detach
-// in the background. That counts as the grant's release, which also ends its ticket if frees is set. mu must be held.
+// in the background. That counts as the grant's release, which also ends its ticket if frees is
+// set. mu must be held.
 func (s *Session) withdrawDetach(d *pendingDetach, cause error, frees bool) {
 	g := d.grant
 	s.removeDetach(d)

@@ -15,8 +15,9 @@ import (
 )
 
 // A ticket's locks outlive every session, so whatever ends the ticket must do that too. A finish is
-// sent in one session after another, whether or not a caller waits for it. It follows a success whose
-// release has failed, a detach that could not be withdrawn, a failed enqueue, and Client.Discard.
+// sent in one session after another, whether or not a caller waits for it. It follows a success
+// whose release has failed, a detach that could not be withdrawn, a failed enqueue, and
+// Client.Discard.
 
 // errNotFreed means that the client was closed before the service confirmed the end of a ticket.
 var errNotFreed = errors.New("the lock might stay held for its ticket")
@@ -108,7 +109,8 @@ func (f *pendingFinish) await(ctx context.Context) error {
 	}
 }
 
-// sendFinish returns once the ticket has ended, the service has refused that, or the client is closed.
+// sendFinish returns once the ticket has ended, the service has refused that, or the client is
+// closed.
 func (c *Client) sendFinish(t *ticket.Ticket) error {
 	for n := 0; ; n++ {
 		s, err := c.Session(context.Background())
@@ -155,8 +157,8 @@ func (s *Session) call(c api.Command) (api.Result, error) {
 	return r, backend.ErrorOf(r)
 }
 
-// awaitFinishes waits until no ticket is left to this client: see awaitOnClose. It logs each one that
-// is, because Close is often deferred.
+// awaitFinishes waits until no ticket is left to this client: see awaitOnClose. It logs each one
+// that is, because Close is often deferred.
 func (c *Client) awaitFinishes(ctx context.Context) error {
 	var cause error
 	//fault:close-drops-finish false

@@ -1,5 +1,5 @@
-// Package ticket writes and reads the text with which a worker resumes a detached grant. All clients
-// share the format: see "Detach and resume" in test/conformance/PROTOCOL.md.
+// Package ticket writes and reads the text with which a worker resumes a detached grant. All
+// clients share the format: see "Detach and resume" in test/conformance/PROTOCOL.md.
 //
 // A ticket is a secret, so no error quotes it.
 package ticket
@@ -96,8 +96,8 @@ func OccursIn(text string) bool {
 	return strings.Contains(text, mutexPrefix) || strings.Contains(text, stagePrefix)
 }
 
-// Parse is the inverse of Text. It ignores the white space and byte order mark that files and shells
-// add. The error is ErrInvalid.
+// Parse is the inverse of Text. It ignores the white space and byte order mark that files and
+// shells add. The error is ErrInvalid.
 func Parse(text string) (*Ticket, error) {
 	text = strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || r == '\uFEFF' })
 	t := &Ticket{Key: text[strings.LastIndexByte(text, '.')+1:]}

@@ -9,9 +9,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/ticket"
 )
 
-// Detach ends a grant of the beneficiary, and keeps its locks for the ticket. Of the ticket's specs,
-// only the names count. A retry with the same ticket succeeds again, until a worker has resumed it.
-// The status and errors are otherwise as for Release.
+// Detach ends a grant of the beneficiary, and keeps its locks for the ticket. Of the ticket's
+// specs, only the names count. A retry with the same ticket succeeds again, until a worker has
+// resumed it. The status and errors are otherwise as for Release.
 func (a *Agent) Detach(
 	ctx context.Context, to Beneficiary, g api.GrantID, t *ticket.Ticket, maxHold time.Duration,
 ) (api.Result, error) {
@@ -27,8 +27,8 @@ func (a *Agent) Park(ctx context.Context, to Beneficiary, name string, g api.Gra
 	return a.release(ctx, to, api.Command{Grant: g, Specs: []api.LockSpec{{Name: name}}, Parks: true})
 }
 
-// Finish ends a ticket, at the cost of an identity. The status is StatusNotHeld if it had ended. The
-// errors are as for Release.
+// Finish ends a ticket, at the cost of an identity. The status is StatusNotHeld if it had ended.
+// The errors are as for Release.
 func (a *Agent) Finish(ctx context.Context, identity string, t *ticket.Ticket) (api.Result, error) {
 	c := t.Command(api.OpFinish)
 	c.Identity = identity

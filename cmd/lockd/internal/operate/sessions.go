@@ -84,8 +84,8 @@ Their locks go to the next waiters. The clients are notified, but can still
 write briefly, so this is safe only if the resource checks fencing tokens.
 
 --identity without --label also ends the identity's Redis keys, etcd keys and
-leases, HTTP locks and manual holds. A running client can open new sessions, so
-revoke its rights or token first.
+leases, HTTP locks, manual holds, and the detached locks of its queued jobs. A
+running client can open new sessions, so revoke its rights or token first.
 
 --label and --identity only list what would end, unless you add --yes. They
 never select a node's own session ("node n1"): pass its ID.
