@@ -144,7 +144,8 @@ type Op struct {
 	Frees   bool   `json:"frees,omitempty"`    // release, loss: it also ends the resumed hold
 	// Parks means that a detach has the rules of lockd's feature level 3. Any grant then changes
 	// hands: its holder is either the detached hold or the resumer, whose duplicates are busy even
-	// after MaxHold. Otherwise only one exclusive lock can be detached, and a resumer joins the hold.
+	// after MaxHold. Otherwise only one exclusive lock can be detached, and a resumer joins the
+	// hold.
 	Parks bool `json:"parks,omitempty"`
 	// Follows makes a detach a handoff. It is the stage that Grant has resumed, whose ticket stays
 	// valid until the new one is resumed.

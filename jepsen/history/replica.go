@@ -19,7 +19,8 @@ type ReplicaState struct {
 	Lost bool `json:"lost,omitempty"`
 	// Flooded is how much of its flood of values the replica has stored, in percent.
 	Flooded int `json:"flooded,omitempty"`
-	// Listing has the holders of each lock. It is nil unless the replica was asked, and could read them.
+	// Listing has the holders of each lock. It is nil unless the replica was asked, and could read
+	// them.
 	Listing map[string][]Holder `json:"listing,omitzero"`
 }
 

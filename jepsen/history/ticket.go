@@ -1,7 +1,7 @@
 package history
 
-// A Ticket is what a stage stands for. If a worker hands off, and its redelivery does so again, their
-// two stages have the same ticket.
+// A Ticket is what a stage stands for. If a worker hands off, and its redelivery does so again,
+// their two stages have the same ticket.
 type Ticket struct {
 	Key      uint64 // the first stage with the ticket's secret
 	Handoffs int    // since that stage

@@ -159,7 +159,7 @@ func (s *session) release(ctx context.Context) (alive bool) {
 		Kind: history.Release, Session: s.recorded, Grant: uint64(h.grant), Wants: h.wants, Frees: frees,
 	})
 	r, err := c.sendWithRetry(ctx, s, s.numbered(api.Command{Op: api.OpRelease, Grant: h.grant, Frees: frees}))
-	return c.record(op, r, err) && r.Status != api.StatusSessionGone
+	return c.record(op, r, err) && r.Status != api.StatusSessionGone && s.redeliver(ctx, &h)
 }
 
 // store stores a unique value or clears the current one. The service must reject this for a

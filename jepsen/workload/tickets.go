@@ -123,7 +123,13 @@ func (s *session) detachGrant(ctx context.Context) (alive bool) {
 			s.held = slices.Delete(s.held, at, at+1)
 		}
 	}
-	return c.record(op, r, err) && r.Status != api.StatusSessionGone
+	return c.record(op, r, err) && r.Status != api.StatusSessionGone && s.redeliver(ctx, &h)
+}
+
+// redeliver often presents the ticket of a resumed grant that has just ended. That shows what the
+// end has done to the ticket, before its deadline can.
+func (s *session) redeliver(ctx context.Context, ended *held) (alive bool) {
+	return ended.resumed.stage == 0 || s.client.rng.IntN(2) == 0 || s.resume(ctx, ended.resumed)
 }
 
 func (s *session) resume(ctx context.Context, t ticket) (alive bool) {
@@ -138,7 +144,13 @@ func (s *session) resume(ctx context.Context, t ticket) (alive bool) {
 	if err == nil && r.Status == api.StatusOK {
 		s.keep(op, r, t.specs, t)
 	}
-	return c.record(op, r, err) && r.Status != api.StatusSessionGone
+	if !c.record(op, r, err) || r.Status == api.StatusSessionGone {
+		return false
+	}
+	if op.Status == history.OK && c.rng.IntN(4) == 0 { // the queue gives up while this worker runs
+		return s.finish(ctx, t)
+	}
+	return true
 }
 
 func (s *session) finish(ctx context.Context, t ticket) (alive bool) {

@@ -41,8 +41,8 @@ type Load struct {
 	Backends []backend.Backend
 	// Pinned is the number of clients that never switch backends. On Redis and etcd, none does.
 	Pinned int
-	// Detach makes the clients also detach their grants, and resume, hand off and finish each other's.
-	// The service must be at api.LevelParks.
+	// Detach makes the clients also detach their grants, and resume, hand off and finish each
+	// other's. The service must be at api.LevelParks.
 	Detach bool
 
 	record    *history.Recorder

@@ -56,8 +56,8 @@ func stageLocks(h history.History, grants map[grantKey]string) map[uint64]string
 }
 
 // withoutUncertainStages leaves to the search each part in which a detach, a resume, a finish or a
-// release that frees has no position. The witness does not backtrack: once it has ended that session
-// or that hold, to explain something else, it can never apply the operation.
+// release that frees has no position. The witness does not backtrack: once it has ended that
+// session or that hold, to explain something else, it can never apply the operation.
 func withoutUncertainStages(h history.History) history.History {
 	seen := make(map[uint64]int64) // by session: the last response that shows a grant of it
 	for i := range h {

@@ -99,7 +99,9 @@ func falsify(o *history.Op, rng *rand.Rand) {
 }
 
 func TestRandomDetaches(t *testing.T) {
-	testRandomService(t, 1500, func(rng *rand.Rand) func(uint64) history.Op { return (&detachingService{rng: rng}).execute })
+	testRandomService(t, 1500, func(rng *rand.Rand) func(uint64) history.Op {
+		return (&detachingService{rng: rng}).execute
+	})
 }
 
 // A correct service's histories pass. With one false result, the checker's shortcuts agree with a
@@ -124,7 +126,8 @@ func testRandomService(t *testing.T, runs int, start func(*rand.Rand) (execute f
 		all := slices.DeleteFunc(addLapses(slices.Clone(h)), func(o history.Op) bool {
 			// The handoff of a grant that never existed gives no ticket.
 			granted := slices.ContainsFunc(h, func(a history.Op) bool { return mayGrant(&a) && a.Grant == o.Grant })
-			return o.Kind == history.Inspect && o.Status == history.Unknown || o.Follows != 0 && o.Status != history.OK && !granted
+			return o.Kind == history.Inspect && o.Status == history.Unknown ||
+				o.Follows != 0 && o.Status != history.OK && !granted
 		})
 		for i := range all {
 			ops = append(ops, porcupine.Operation{Input: &all[i], Call: all[i].Call, Return: all[i].End()})

@@ -20,9 +20,9 @@ func (l *Leftover) isParked() bool { return l.Stage != 0 || api.ParseDetached(l.
 // LeftBehind returns a finding for each leftover that the history does not explain, with the
 // operation that should have freed it. It also counts the tickets that a kill has lost.
 //
-// A queue redelivers a job until it succeeds or is discarded. So only the last holder of a ticket can
-// strand it: by dying before it has delivered a success, or withdrawn a ticket that no queue has.
-// Such a ticket awaits its deadline. No other holder has a reason to remain.
+// A queue redelivers a job until it succeeds or is discarded. So only the last holder of a ticket
+// can strand it: by dying before it has delivered a success, or withdrawn a ticket that no queue
+// has. Such a ticket awaits its deadline. No other holder has a reason to remain.
 func LeftBehind(h history.History, left []Leftover) (found []Finding, lost int) {
 	if len(left) == 0 {
 		return nil, 0
@@ -95,7 +95,8 @@ const leftBehind = "was left behind"
 
 func (e *estate) blameSession(l *Leftover) *account {
 	a := newAccount(leftBehind)
-	held := fmt.Sprintf("Session %d still holds it with token %d, although its client has exited or finished.", l.Session, l.Token)
+	held := fmt.Sprintf("Session %d still holds it with token %d, although its client has exited or finished.",
+		l.Session, l.Token)
 	acquire := e.last(func(o *history.Op) bool {
 		return o.Kind == history.Acquire && l.Token != 0 && slices.Contains(o.Tokens, l.Token) &&
 			slices.Contains(o.Names(), l.Name)

@@ -75,8 +75,8 @@ func drawsOf(h history.History) (all []draw) {
 	return all
 }
 
-// parkedDraws returns the tokens with which inspections saw parked grants. If a worker's failure has
-// parked one, no other response has its token.
+// parkedDraws returns the tokens with which inspections saw parked grants. If a worker's failure
+// has parked one, no other response has its token.
 func parkedDraws(h history.History) (all []draw) {
 	for i := range h {
 		for _, holder := range h[i].Holders {

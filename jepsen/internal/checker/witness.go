@@ -144,7 +144,8 @@ type witness struct {
 	found     []Finding
 }
 
-// noteSeen records where each session, token and ticket is last seen, so that none is ended earlier.
+// noteSeen records where each session, token and ticket is last seen, so that none is ended
+// earlier.
 func (w *witness) noteSeen(ops []*history.Op) { // sorted by position
 	for _, o := range ops {
 		at := position(o)

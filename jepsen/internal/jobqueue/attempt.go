@@ -137,8 +137,8 @@ func (a *attempt) succeed(ctx context.Context) bool {
 	ok, err := a.grant.Release(ctx)
 	a.queue.expect(a.process, err)
 	ok = ok && !a.process.disturbed.Load() // a close might have released it first
-	// A block has its own result, even if its release is not confirmed. After a while, a resumed grant
-	// might have ended, and a finish have taken the place of its release.
+	// A block has its own result, even if its release is not confirmed. After a while, a resumed
+	// grant might have ended, and a finish have taken the place of its release.
 	if ok && !a.isBlock && (a.stage == 0 || a.queue.Record.Now() < a.safe) {
 		a.queue.Record.Return(o, history.OK, "")
 		return true
@@ -169,7 +169,8 @@ func (a *attempt) newFinish() *history.Op {
 	})
 }
 
-// discard discards the ticket of the attempt's stage, and reports whether the service has confirmed it.
+// discard discards the ticket of the attempt's stage, and reports whether the service has confirmed
+// it.
 func (a *attempt) discard(ctx context.Context, ticket string) bool {
 	o := a.newFinish()
 	response, err := a.process.Send(clientdriver.Request{Op: "discard", Ticket: ticket}).Wait(ctx)
@@ -245,7 +246,7 @@ func (a *attempt) detach(ctx context.Context, maxHold time.Duration) (m *message
 	a.leaveDetached(ctx, false)
 	return &message{
 		locks: a.locks, ticket: response.Ticket, stage: o.Stage, from: a.process.library, isHandoff: o.Follows != 0,
-		expiry: o.Call + o.MaxHold,
+		expiry: o.Call + o.MaxHold, hasDuplicates: q.oneIn(2),
 	}, false
 }
 

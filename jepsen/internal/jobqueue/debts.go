@@ -14,9 +14,9 @@ const (
 	gapMax = ttl / 2
 )
 
-// debts are the attempts whose tickets a process might still have to end in the background, as after
-// a success. Every process is killed eventually. If that excused all its tickets, a library that
-// forgets them would pass. So a kill is recorded only for those that were not yet due.
+// debts are the attempts whose tickets a process might still have to end in the background, as
+// after a success. Every process is killed eventually. If that excused all its tickets, a library
+// that forgets them would pass. So a kill is recorded only for those that were not yet due.
 type debts struct {
 	record *history.Recorder
 
@@ -50,7 +50,8 @@ func (d *debts) noteServed(o *history.Op) {
 		d.servedFrom = o.Return
 	}
 	d.servedTo = max(d.servedTo, o.Return)
-	d.open = slices.DeleteFunc(d.open, func(b debt) bool { return o.Call-max(b.since, d.servedFrom) > int64(deliveryTime) })
+	isDue := func(b debt) bool { return o.Call-max(b.since, d.servedFrom) > int64(deliveryTime) }
+	d.open = slices.DeleteFunc(d.open, isDue)
 }
 
 // areDueUpTo reports whether no kill can excuse the debts from before a time.

@@ -12,12 +12,13 @@ import (
 )
 
 const (
-	// longHold outlasts the run, so that its end can hide no lock that was left behind. A shortHold,
-	// or up to twice that, often ends under a worker.
+	// longHold outlasts the run, so that its end can hide no lock that was left behind. A
+	// shortHold, or up to twice that, often ends under a worker.
 	longHold  = 24 * time.Hour
 	shortHold = 250 * time.Millisecond
 	workMax   = 200 * time.Millisecond
-	// resumeHold is a worker's own max hold. Less the safety margin, it ends under half of all work.
+	// resumeHold is a worker's own max hold. Less the safety margin, it ends under half of all
+	// work.
 	resumeHold = 300 * time.Millisecond
 	// retryMax bounds the delay of a redelivery, and of a contender's next attempt.
 	retryMax = 300 * time.Millisecond
@@ -29,13 +30,14 @@ const (
 
 // A message carries a ticket to the workers.
 type message struct {
-	locks     []history.LockSpec
-	ticket    string
-	stage     uint64
-	from      string // the library that detached it
-	earlier   int    // the number of its job's earlier stages
-	isHandoff bool   // it has the key of the previous stage
-	expiry    int64  // the end of its max hold
+	locks         []history.LockSpec
+	ticket        string
+	stage         uint64
+	from          string // the library that detached it
+	earlier       int    // the number of its job's earlier stages
+	isHandoff     bool   // it has the key of the previous stage
+	expiry        int64  // the end of its max hold
+	hasDuplicates bool
 
 	// last is what the latest resumer did, as the event that the next delivery then proves.
 	last     atomic.Pointer[Event]
@@ -120,11 +122,12 @@ func (l *lock) maxHold() time.Duration {
 }
 
 // enqueue delivers a message, and returns when its job has ended. Half of all messages have no
-// duplicate, which could free a lock that the first worker has left behind. The others have one that
-// starts late, and so can meet the next stage or the next job, and often one that starts at once.
+// duplicate, which could free a lock that the first worker has left behind. The others have one
+// that starts late, and so can meet the next stage or the next job, and often one that starts at
+// once.
 func (l *lock) enqueue(ctx context.Context, m *message) {
 	var consumers sync.WaitGroup
-	if l.oneIn(2) {
+	if m.hasDuplicates {
 		l.late.Go(func() {
 			wait.For(ctx, nil, l.upTo(2*retryMax))
 			l.consume(ctx, m)
@@ -137,7 +140,8 @@ func (l *lock) enqueue(ctx context.Context, m *message) {
 	consumers.Wait()
 }
 
-// consume delivers a message until it is acknowledged, or a worker is told that its ticket has ended.
+// consume delivers a message until it is acknowledged, or a worker is told that its ticket has
+// ended.
 func (l *lock) consume(ctx context.Context, m *message) {
 	for a := l.newAttempt(ctx, m.locks); a != nil; a = l.newAttempt(ctx, m.locks) {
 		a.stage = m.stage
@@ -200,7 +204,15 @@ func (l *lock) perform(ctx context.Context, a *attempt, m *message) bool {
 		lasts += max(left, 0) // the max hold ends under this worker
 	}
 	a.work(ctx, lasts)
+	// A lost success stays lost only if the library has accepted it, and no duplicate repeats the
+	// job.
+	var cutOff chan eventKind
+	if a.isBlock && !m.hasDuplicates || l.oneIn(8) {
+		cutOff = a.process.cutOff
+	}
 	select {
+	case <-cutOff:
+		return l.succeedCutOff(ctx, a)
 	case fault := <-a.process.doomed:
 		return l.suffer(ctx, a, m, fault)
 	default:
@@ -256,16 +268,18 @@ func (l *lock) passOn(ctx context.Context, a *attempt, m *message) bool {
 	return true
 }
 
+// succeedCutOff is the end of perform for a job that has accepted its process's partition.
+func (l *lock) succeedCutOff(ctx context.Context, a *attempt) bool {
+	a.process.link.cutFor(partitionTime)
+	ok := a.succeed(ctx)
+	if ok {
+		l.count(Event{kind: partitioned, from: a.process.library})
+	}
+	return ok
+}
+
 // suffer is the end of perform for a job that has accepted its process's fault.
 func (l *lock) suffer(ctx context.Context, a *attempt, m *message, fault eventKind) bool {
-	if fault == partitioned {
-		a.process.link.cutFor(partitionTime)
-		ok := a.succeed(ctx)
-		if ok {
-			l.count(Event{kind: partitioned, from: a.process.library})
-		}
-		return ok
-	}
 	m.last.Store(&Event{kind: fault})
 	a.work(ctx, ttl/4)
 	if fault == afterClose && a.isBlock { // its success would free the locks

@@ -80,8 +80,8 @@ var errFinished = errors.New("finished")
 // Run starts jobs until ctx ends, finishes them, checks which locks remain, and ends its processes.
 // It revokes those locks. The faults of the service must have healed when ctx ends.
 //
-// An error means that a library has failed in a way that no fault explains, that jobs were stuck, or
-// that the locks could not be read. The history and the counts are valid even then.
+// An error means that a library has failed in a way that no fault explains, that jobs were stuck,
+// or that the locks could not be read. The history and the counts are valid even then.
 func (q *Queue) Run(ctx context.Context) (o Outcome, err error) {
 	life, fail := context.WithCancelCause(context.WithoutCancel(ctx))
 	q.fail, q.rng = fail, rand.New(rand.NewPCG(q.Seed, 0))

@@ -34,6 +34,8 @@ type process struct {
 	debts   debts
 	// doomed offers the kind of the process's fault, once it is due, to a job that it has resumed.
 	doomed chan eventKind
+	// cutOff likewise offers its partition.
+	cutOff chan eventKind
 	// disturbed is set before the fault that ends the process, which then explains any error.
 	disturbed atomic.Bool
 }
@@ -73,14 +75,16 @@ func (w *worker) run(ctx context.Context, fault eventKind) error {
 		return errors.New("its driver lacks the feature detach")
 	}
 	p := &process{
-		Process: driver, library: w.Name, link: link, debts: debts{record: q.Record}, doomed: make(chan eventKind),
+		Process: driver, library: w.Name, link: link, debts: debts{record: q.Record},
+		doomed: make(chan eventKind), cutOff: make(chan eventKind),
 	}
-	if !w.serve(ctx, p, partitioned, 0) {
+	if !w.serve(ctx, p, p.cutOff, partitioned, 0) {
 		return p.Err()
 	}
 	wait.For(ctx, nil, partitionTime) // the job has cut the link
-	// The kill would excuse a success that the partition has swallowed, so it waits until that is due.
-	if !w.serve(ctx, p, fault, q.Record.Now()) {
+	// The kill would excuse a success that the partition has swallowed, so it waits until that is
+	// due.
+	if !w.serve(ctx, p, p.doomed, fault, q.Record.Now()) {
 		return p.Err()
 	}
 	err = p.suffer(ctx, fault)
@@ -91,16 +95,16 @@ func (w *worker) run(ctx context.Context, fault eventKind) error {
 
 // serve offers the process to jobs, and reports whether one has accepted its fault. It offers that
 // after a calm, and once the debts from before a time are due.
-func (w *worker) serve(ctx context.Context, p *process, fault eventKind, dueUpTo int64) bool {
+func (w *worker) serve(ctx context.Context, p *process, offers chan eventKind, fault eventKind, dueUpTo int64) bool {
 	calmUntil := time.Now().Add(calm/2 + w.queue.upTo(calm))
 	for {
-		var doomed chan eventKind
+		var due chan eventKind
 		if time.Now().After(calmUntil) && p.debts.areDueUpTo(dueUpTo) {
-			doomed = p.doomed
+			due = offers
 		}
 		select {
 		case w.serving <- p:
-		case doomed <- fault:
+		case due <- fault:
 			return true
 		case <-p.Done():
 			return false

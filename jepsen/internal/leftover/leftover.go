@@ -16,7 +16,8 @@ import (
 const (
 	readEvery   = 250 * time.Millisecond
 	readTimeout = 5 * time.Second
-	// creditMax is the most that one response proves. A slow one can hide an outage or a stalled host.
+	// creditMax is the most that one response proves. A slow one can hide an outage or a stalled
+	// host.
 	creditMax = time.Second
 	// silenceMax is how long a service without faults may fail to respond, in total.
 	silenceMax = time.Minute

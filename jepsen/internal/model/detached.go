@@ -7,9 +7,9 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// A detachedHold keeps a lock between two grants, after a detach without Op.Parks. It has no session,
-// so only a release that frees, the next detach or a lapse ends it. Its resumer's grant is an
-// ordinary one, which can outlast it.
+// A detachedHold keeps a lock between two grants, after a detach without Op.Parks. It has no
+// session, so only a release that frees, the next detach or a lapse ends it. Its resumer's grant is
+// an ordinary one, which can outlast it.
 type detachedHold struct {
 	name  string
 	stage uint64

@@ -252,7 +252,9 @@ func (s *State) learn(o *history.Op, name string, token uint64) bool {
 
 // find returns the index of a grant, or -1 if it is not held.
 func (s State) find(session, id uint64) int {
-	return slices.IndexFunc(s.grants, func(g grant) bool { return g.id == id && g.session == session && !g.custody.parked })
+	return slices.IndexFunc(s.grants, func(g grant) bool {
+		return g.id == id && g.session == session && !g.custody.parked
+	})
 }
 
 func (s State) release(o *history.Op) (State, bool) {

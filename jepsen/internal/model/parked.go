@@ -67,7 +67,8 @@ func (r Rules) park(s State, at int, o *history.Op) (State, bool) {
 func (s State) isReentered(at int) bool {
 	g := &s.grants[at]
 	shared := func(h hold) bool {
-		return h.want.Mode != history.Permits && slices.ContainsFunc(g.holds, func(own hold) bool { return own.want == h.want })
+		return h.want.Mode != history.Permits &&
+			slices.ContainsFunc(g.holds, func(own hold) bool { return own.want == h.want })
 	}
 	for i := range s.grants {
 		if other := &s.grants[i]; i != at && other.belongsTo(g.session, g.owner) && slices.ContainsFunc(other.holds, shared) {
@@ -106,8 +107,8 @@ func (r Rules) finish(s State, o *history.Op) (State, bool) {
 	return s.replace(at, finished), true
 }
 
-// lapseParked frees the grant of o's stage if it is parked. A deadline that passes under a worker is
-// the same as one that passes as soon as the worker's grant has ended.
+// lapseParked frees the grant of o's stage if it is parked. A deadline that passes under a worker
+// is the same as one that passes as soon as the worker's grant has ended.
 func (r Rules) lapseParked(s State, o *history.Op) State {
 	at := slices.IndexFunc(s.grants, func(g grant) bool { return g.custody.parked && g.custody.stage == o.Stage })
 	if at < 0 || o.Withdrawn && s.grants[at].custody.oldest != r.Tickets.Of(o.Stage) {

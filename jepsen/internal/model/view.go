@@ -101,7 +101,8 @@ func (s State) Holders(name string) (sessions []uint64) {
 	return sessions
 }
 
-// ChangesLocks reports whether a step from s to next has granted, freed, parked or finished anything.
+// ChangesLocks reports whether a step from s to next has granted, freed, parked or finished
+// anything.
 func (s State) ChangesLocks(next State) bool {
 	return !slices.Equal(s.detached, next.detached) ||
 		!slices.EqualFunc(s.grants, next.grants, func(a, b grant) bool { return a.custody == b.custody })

@@ -46,7 +46,8 @@ func (t *Trial) checkLiveness() {
 	}
 }
 
-// readLeftovers finds the holders that remain although the cluster responds, which no stall explains.
+// readLeftovers finds the holders that remain although the cluster responds, which no stall
+// explains.
 func (t *Trial) readLeftovers() {
 	b, err := t.Rig.Open("")
 	if err == nil {
