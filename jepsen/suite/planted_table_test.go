@@ -84,7 +84,7 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "old-ticket-survives", workload: "detach"},
 		{name: "handoff-ends-earlier-ticket", workload: "detach"},
 		{name: "finish-ends-running-work", workload: "detach"},
-		{name: "finished-ticket-stays", workload: "detach"},
+		{name: "finished-ticket-stays", workload: "detach", rare: true},
 		{name: "order-lock-stolen", workload: "local/mutex"},
 		{name: "compaction-drops-tail", workload: "local/mutex"},
 	}
