@@ -94,3 +94,24 @@ func TestRestoresWaitSurvivesARestart(t *testing.T) {
 		assert.InDelta(t, done.Quiet.Seconds(), time.Since(began).Seconds(), 6)
 	})
 }
+
+//fault:restore-fills-a-forgetful-fleet
+func TestRestoreNeedsConsentToTheLoss(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newTestFleet(t, nil)
+		old := f.start(1)[0]
+		g, err := old.Client().Mutex("x").Acquire(f.context())
+		require.NoError(t, err)
+		require.NoError(t, g.Store(f.context(), "v"))
+		var saved bytes.Buffer
+		require.NoError(t, old.Admin().SaveSnapshot(f.context(), &saved))
+		f.crash(old)
+
+		f.isStrict = true
+		r := f.start(1)[0]
+		_, err = r.Admin().RestoreSnapshot(f.context(), bytes.NewReader(saved.Bytes()), admin.Restore{})
+		require.ErrorContains(t, err, "would not be kept")
+		_, err = r.Admin().RestoreSnapshot(f.context(), &saved, admin.Restore{Ephemeral: true})
+		require.NoError(t, err)
+	})
+}

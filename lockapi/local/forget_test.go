@@ -80,3 +80,17 @@ func TestAttemptsHoldAcrossAReboot(t *testing.T) {
 		})
 	}
 }
+
+//fault:local-accepts-what-it-forgets
+//fault:place-accepts-what-it-forgets
+func TestDetachNeedsConsentToItsLoss(t *testing.T) {
+	client, err := lockapi.Open(t.Context(), "local://"+t.TempDir(), lockapi.Options{})
+	require.NoError(t, err)
+	defer client.Close(t.Context())
+	g, err := client.Mutex("x").Acquire(t.Context())
+	require.NoError(t, err)
+	_, err = g.Detach(t.Context(), time.Hour)
+	assert.ErrorIs(t, err, lockapi.ErrUnsupported)
+	assert.ErrorContains(t, err, "ephemeral=true")
+	assert.True(t, g.Valid())
+}

@@ -142,10 +142,6 @@ func TestEveryKindHasARow(t *testing.T) {
 
 // A place refuses each kind, and names the word that accepts the loss. With that word, the same
 // request succeeds.
-//
-//fault:place-accepts-what-it-forgets
-//fault:local-accepts-what-it-forgets
-//fault:restore-fills-a-forgetful-fleet
 func TestPlacesRefuseWhatTheyWouldForget(t *testing.T) {
 	kit.Large(t)
 	for name, p := range places {

@@ -25,8 +25,6 @@ func account(t *testing.T, cluster *servers.Lockd) []string {
 }
 
 // Each step is a script in its own session, as under cron, ssh or systemd. All share one account.
-//
-//fault:cleanup-frees-a-running-scripts-hold
 func TestFreeEndsOnlyTheScriptsOwnHold(t *testing.T) {
 	kit.Large(t)
 	t.Parallel()

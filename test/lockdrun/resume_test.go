@@ -69,8 +69,6 @@ func TestResumedLockOutlivesItsWorkers(t *testing.T) {
 }
 
 // The command succeeds, but no node learns of it before lockd run has to exit.
-//
-//fault:run-hides-that-lock-stays
 func TestSuccessWithoutFreeing(t *testing.T) {
 	kit.Large(t)
 	t.Parallel()

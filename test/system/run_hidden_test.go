@@ -16,9 +16,6 @@ import (
 
 // lockd run waits for a step that /proc does not show. The step runs as another user, as after
 // sudo.
-//
-//fault:hidden-step-counts-as-ended
-//fault:unlisted-step-counts-as-ended
 func TestRunWaitsForAHiddenStep(t *testing.T) {
 	t.Parallel()
 	// The runner keeps only the capabilities with which its script changes the step's user.

@@ -109,7 +109,7 @@ func TestUpgradeWithDetachedLock(t *testing.T) {
 	_, err = web.Resume(ctx, tickets["staged"])
 	require.NoError(t, err)
 	c.roll(binary, load, data, requireTaken)
-	require.NoError(t, resumed.Check())
+	require.NoError(t, resumed.Err())
 	listing, err := exec.Command(previous, "ls", "--endpoints", c.endpoints()).CombinedOutput()
 	require.NoError(t, err, "%s", listing)
 	assert.Contains(t, string(listing), "staged", "the previous release must still list it")

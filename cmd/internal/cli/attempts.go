@@ -46,7 +46,6 @@ func (r *Requester) CheckOwnHold(name, key string) error {
 		return errors.New("this script's lockd hold did not take that hold")
 	}
 	own, running := callers(), runningTakers(r.keyring().takers(name, key))
-	//fault:cleanup-frees-a-running-scripts-hold true
 	if len(running) == 0 || slices.ContainsFunc(running, func(taker string) bool { return slices.Contains(own, taker) }) {
 		return nil
 	}

@@ -66,7 +66,6 @@ func (p *process) table() map[int]processInfo {
 	}
 	children, isListed := listChildren() // first, so that only a hidden one is missing from the scan
 	all := processesAndZombies()
-	//fault:hidden-step-counts-as-ended children -> children[:0]
 	for _, pid := range append(children, os.Getpid()) {
 		if _, isShown := all[pid]; !isShown && pid != p.pid && !p.killer.is(pid) {
 			if r, exists := askKernel(pid); exists {
@@ -74,7 +73,6 @@ func (p *process) table() map[int]processInfo {
 			}
 		}
 	}
-	//fault:unlisted-step-counts-as-ended false
 	if !isListed && p.hasEnded() && !showsMember(all, p.pid) && hasLiveChild(unix.P_PGID, p.pid) {
 		// The group stands for its unknown members, under the number by which kill(2) knows it.
 		all[-p.pid] = processInfo{pid: -p.pid, parent: os.Getpid(), group: p.pid, session: all[os.Getpid()].session}

@@ -129,7 +129,6 @@ func (f *runFlags) execute(b backend.Backend, grant *lockapi.Grant, signals chan
 		err = cli.Error(result.Code, nil)
 	}
 	failed := f.finish(grant, end, result, signals)
-	//fault:run-hides-that-lock-stays false
 	if f.resume.isSet && end.Result == job.OK && errors.Is(failed, lockapi.ErrUnknown) {
 		return cli.Error(cli.ExitNotFreed, fmt.Errorf("%s: %s has succeeded, but its lock might stay held for the ticket: "+
 			"do not repeat the work, but free it with lockd run --resume TICKET_FILE -- true (%w)",
