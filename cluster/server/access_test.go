@@ -28,6 +28,8 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/ticket"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 	"github.com/lockd-io/lockd/transport/etcd"
@@ -356,6 +358,9 @@ func (s *policyServer) request(t *testing.T, n *access.Need, token, name string)
 	case strings.HasSuffix(path, "/free") && ofAnother:
 		s.rival.post(t, "all", strings.TrimSuffix(path, "free")+"hold", "", `{"hold_key":"anna's"}`, http.StatusOK)
 		body = strings.NewReader(`{"force":true}`)
+	case strings.HasPrefix(path, "/v1/tickets/"):
+		specs := []api.LockSpec{backend.Exclusive("mine/other"), backend.Exclusive(name)}
+		body = strings.NewReader(fmt.Sprintf(`{"ticket":%q}`, ticket.New(specs).Text()))
 	case path == "/v1/restore":
 		contentType = "application/octet-stream"
 	}

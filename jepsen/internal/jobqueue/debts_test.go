@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/lockd-io/lockd/jepsen/history"
+	_ "github.com/lockd-io/lockd/test/kit/isolate"
 )
 
 func TestKillExcusesOnlyWhatWasNotDue(t *testing.T) {
