@@ -102,8 +102,8 @@ type Command struct {
 	Void bool
 	// Frees makes the release of a resumed grant free its locks, and so end its ticket.
 	Frees bool
-	// Parks makes the release of a resumed grant on behalf of another leave its locks to its ticket.
-	// Otherwise such a release frees them, because its node cannot know whether the grant is resumed.
+	// Parks makes a release on behalf of another leave a resumed grant's locks to its ticket.
+	// Otherwise it frees them, because its node cannot know whether the grant is resumed.
 	Parks bool
 	// Own marks a BehalfNobody release from a client without rights to the name. The grant must
 	// then belong to its Identity, since the proof alone might be stolen.

@@ -72,7 +72,7 @@ const (
 
 	// OpAbandon withdraws the acquire whose seq is Target. A waiting acquire leaves the queue, a
 	// granted one is released, and one that has not arrived will never execute. It withdraws an
-	// OpDetach likewise: its locks are freed, unless they were resumed or an earlier ticket is valid.
+	// OpDetach likewise: its locks are freed, unless they are resumed or have an earlier ticket.
 	//
 	//	fields   Target
 	OpAbandon
@@ -171,8 +171,8 @@ const (
 	//	fields   For, Target
 	OpReclaim
 
-	// OpDetach ends a grant, whose names are in Specs, and keeps its locks for MaxHold. Meanwhile an
-	// acquire with the same HoldKey can resume them: see fsm/ticket.go. The status is
+	// OpDetach ends a grant, whose names are in Specs, and keeps its locks for MaxHold. Meanwhile
+	// an acquire with the same HoldKey can resume them: see fsm/ticket.go. The status is
 	// StatusModeConflict if the grant cannot be detached.
 	//
 	//	fields   Grant, Specs, MaxHold
@@ -181,9 +181,9 @@ const (
 	//	result   Grant, Token, Until, KeepsTicket, DetachedSpec
 	OpDetach
 
-	// OpFinish ends the ticket whose names are in Specs. Its locks are freed now or, if a worker has
-	// resumed them, when that grant ends. The status is StatusNotHeld if the ticket is no longer
-	// valid.
+	// OpFinish ends the ticket whose names are in Specs. Its locks are freed now or, if a worker
+	// has resumed them, when that grant ends. The status is StatusNotHeld if the ticket is no
+	// longer valid.
 	//
 	//	fields   Specs
 	//	options  HoldKey, Stage

@@ -30,8 +30,8 @@ import (
 const (
 	// numbers defines number, which returns a text's leading digits and the fields appended to
 	// them, or nothing. Every value ends that way. Lua cannot count beyond 16 digits. It also
-	// defines counter, which parses the last of KEYS, and count, which then sets it. If that creates
-	// the counter, count says so: see newCounter. A store might refuse that undeclared key.
+	// defines counter, which parses the last of KEYS, and count, which then sets it. If that
+	// creates the counter, count says so: see newCounter. A store can refuse that undeclared key.
 	numbers = `
 local function number(text)
   if type(text) ~= 'string' then return end

@@ -43,7 +43,7 @@ const (
 	// startDelay is how long a server that might have lost its keys grants nothing: the life of a
 	// key with that TTL. The scripts repeat it.
 	startDelay = volatileTTLMax + volatileTTLMax/4
-	// newCounter follows the counter's key, in a key that exists for the counter's first startDelay.
+	// newCounter follows the counter's key, in a key that exists for its first startDelay.
 	// The scripts repeat it.
 	newCounter = ":new"
 

@@ -27,17 +27,17 @@ import (
 type grantState uint8
 
 const (
-	// stateUndelivered: the service has granted it, and its caller does not have it yet. A new grant
-	// begins here.
+	// stateUndelivered: the service has granted it, and its caller does not have it yet. A new
+	// grant begins here.
 	stateUndelivered grantState = iota
 	// stateValid: the program has it, and its checks pass.
 	stateValid
 	// stateRevived: as stateValid, after an interruption. Its retention continues: see retain.go.
 	stateRevived
-	// stateInterrupted: its local lease has run out. The session keeps its lock, and a renewal might
-	// revive it.
+	// stateInterrupted: its local lease has run out. The session keeps its lock, and a renewal
+	// might revive it.
 	stateInterrupted
-	// stateLost: it is never valid again, but the session keeps its lock until the work has stopped.
+	// stateLost: it is never valid again, but the session keeps its lock until the work stops.
 	stateLost
 	// stateEnded: the service has ended it, the client has closed, or the client releases it by
 	// itself. The program's Release sends nothing.
@@ -49,7 +49,7 @@ const (
 )
 
 // isLive reports whether a grant in this state has no Grant.cause, and is in Session.grants.
-func (st grantState) isLive() bool { return st <= stateRevived }
+func (st grantState) isLive() bool { return st == stateUndelivered || st.isHeld() }
 
 // isHeld reports whether such a grant counts in Session.held, and is in Session.maxHolds if it has
 // a max hold.
@@ -76,7 +76,8 @@ func (s *Session) setState(g *Grant, next grantState, cause error) {
 	}
 	switch {
 	case was.isHeld() && !next.isHeld():
-		if s.held--; s.held == 0 {
+		s.held--
+		if s.held == 0 {
 			s.endWarning(Warning{Kind: WarnAverted})
 		}
 	case !was.isHeld() && next.isHeld():

@@ -310,7 +310,7 @@ func (g *Grant) FinishAndClose(ctx context.Context, end api.RunEnd) error {
 		return errors.Join(g.Finish(ctx, end), c.Close(ctx))
 	}
 	if g.run == nil {
-		// A store can lose a key in silence, and only a release asks. Nor does a close end a ticket.
+		// A store can lose a key in silence, and only a release asks. And a close ends no ticket.
 		if g.ticket != nil || c.store != nil && g.Valid() {
 			g.endWork()
 			if err := g.releaseFor(ctx, reasonOf(end)); !errors.Is(err, errEndedAfterWork) {

@@ -48,8 +48,8 @@ func classify(a failedAttempt) retryVerdict {
 	case endsSessionError(a.err), a.isShutOut:
 		return verdictEndSession
 	case needsRightToName(a.op) && errors.Is(a.err, backend.ErrForbidden) && !errors.Is(a.err, backend.ErrUnknown):
-		// An earlier attempt might have taken effect before the policy changed: the caller withdraws
-		// it.
+		// An earlier attempt might have taken effect before the policy changed: the caller
+		// withdraws it.
 		return verdictGiveUp
 	case a.op == api.OpOpen && a.isNewStore && a.isRejected():
 		// The URL or the store's set-up is wrong. A client that has worked waits for a repair.

@@ -12,7 +12,8 @@ import (
 // Version 0.2.0 does not, and refuses the flag without --voters.
 var firstWaitHelp = regexp.MustCompile(`--bootstrap-wait duration +a new cluster`)
 
-var hasFirstWait sync.Map // of bool, by program
+// hasFirstWait has a bool for each program.
+var hasFirstWait sync.Map //nolint:gochecknoglobals // a program's help never changes
 
 // withoutFirstWait returns the flags with which new fixed members form their cluster immediately,
 // unless their arguments choose a wait.

@@ -122,8 +122,7 @@ func dev(ctx context.Context, f *devFlags, stdout, stderr io.Writer) (err error)
 		id := "n" + strconv.Itoa(i+1)
 		s, err := server.Open(server.Config{Protocols: protocols(&f.mirror), Node: cluster.Config{
 			ID: id, DataDir: filepath.Join(dir, id), Join: addresses, BootstrapExpect: devNodes, ClusterKey: key,
-			BootstrapWait: time.Millisecond,
-			Wiring:        wiring.Extras{Port: port}, Logger: logger.With("node", id),
+			BootstrapWait: time.Millisecond, Wiring: wiring.Extras{Port: port}, Logger: logger.With("node", id),
 		}})
 		if err != nil {
 			return err
