@@ -53,7 +53,9 @@ func TestPipelinesThatLock(t *testing.T) {
 	for _, node := range servers.StartLockd(t, 3).Nodes {
 		nodes = append(nodes, node.Address)
 	}
-	want := incrementUnderLocks(t, "Redis", redistest.Start(t, false).Address)
+	reference := redistest.Start(t, false)
+	redistest.DeleteCounter(reference.Client)
+	want := incrementUnderLocks(t, "Redis", reference.Address)
 	got := incrementUnderLocks(t, "lockd", nodes...)
 	require.True(t, got.agrees(want, time.Second), "-seed=%d\nlockd's keys: %v\nRedis's keys: %v", *seed, got, want)
 }

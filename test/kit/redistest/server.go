@@ -103,6 +103,9 @@ func CreateCounter(server *redis.Client, prefix string) {
 	server.SetNX(context.Background(), prefix+"lockd:token", 0, 0)
 }
 
+// DeleteCounter undoes the CreateCounter of Start, for a test that lists all keys.
+func DeleteCounter(server *redis.Client) { server.Del(context.Background(), "lockd:token") }
+
 // DeleteAppendOnlyFile makes the stopped server in dir forget its keys.
 func DeleteAppendOnlyFile(t *testing.T, dir string) {
 	t.Helper()

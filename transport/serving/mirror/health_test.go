@@ -47,6 +47,7 @@ func TestProbe(t *testing.T) {
 	for _, fault := range faults {
 		t.Run(fault, func(t *testing.T) {
 			r := redistest.Start(t, false)
+			redistest.DeleteCounter(r.Client)
 			do(t, r, user)
 			s := openServer(t, "redis://lockd:PASSWORD@"+r.Address)
 			probe := func() error { return s.probe(t.Context()) }

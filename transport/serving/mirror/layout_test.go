@@ -16,12 +16,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/golden"
+	"github.com/lockd-io/lockd/test/kit/redistest"
 	"github.com/lockd-io/lockd/test/kit/storetest"
 )
 
 func TestLayoutGolden(t *testing.T) {
 	w := newWorld(t)
 	c := w.redis.Client
+	redistest.DeleteCounter(c)
 	u := w.newClientWith(lockapi.Options{Label: "label"})
 	await := func(name, holders string) {
 		kit.WaitFor(t, "it is published", func() bool {
