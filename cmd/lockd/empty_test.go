@@ -23,12 +23,19 @@ func TestEmptyFlagsAreRefused(t *testing.T) {
 		listed.Flags().VisitAll(func(f *pflag.Flag) {
 			command, _, _ := newRoot().Find(pathOf(listed))
 			err := command.ParseFlags([]string{"--" + f.Name + "="})
-			if err == nil && !isNoValue(command.PreRunE(command, []string{"x"}), f.Name) {
+			if err == nil && !isNoValue(prepare(command, "x"), f.Name) {
 				accepted = append(accepted, listed.CommandPath()+" --"+f.Name)
 			}
 		})
 	})
 	assert.ElementsMatch(t, meaningful, accepted)
+}
+
+func prepare(command *cobra.Command, args ...string) error {
+	if err := command.ValidateArgs(args); err != nil {
+		return err
+	}
+	return command.PreRunE(command, args)
 }
 
 func pathOf(command *cobra.Command) (words []string) {

@@ -26,21 +26,37 @@ func NoValue(source string) error {
 	return Usagef("%s has no value: check for an unset variable, or remove the setting", source)
 }
 
-// refuseEmptyFlags makes a command check its flags last thing before it runs.
+// refuseEmptyFlags makes a command check its flags as they were typed, before a settings file can
+// fill in an empty one. It fails last thing before it runs, so that lockd hold notes the attempt.
 func refuseEmptyFlags(command *cobra.Command) {
-	prepare := command.PreRunE
-	command.PreRunE = func(command *cobra.Command, args []string) error {
-		var wrong []error
-		if prepare != nil {
-			wrong = append(wrong, prepare(command, args))
-		}
-		command.Flags().Visit(func(f *pflag.Flag) {
-			if isEmpty(f.Value) && f.Annotations[mayBeEmpty] == nil {
-				wrong = append(wrong, NoValue("--"+f.Name))
-			}
-		})
-		return cmp.Or(wrong...)
+	accept, prepare := command.Args, command.PreRunE
+	if accept == nil { // it only has subcommands
+		return
 	}
+	var empty error
+	command.Args = func(command *cobra.Command, args []string) error {
+		empty = emptyFlag(command.Flags())
+		if err := accept(command, args); err != nil {
+			return cmp.Or(empty, err)
+		}
+		return nil
+	}
+	command.PreRunE = func(command *cobra.Command, args []string) (err error) {
+		if prepare != nil {
+			err = prepare(command, args)
+		}
+		return cmp.Or(empty, err)
+	}
+}
+
+// emptyFlag returns the error for the first flag that was given no value and needs one, or nil.
+func emptyFlag(flags *pflag.FlagSet) (err error) {
+	flags.Visit(func(f *pflag.Flag) {
+		if isEmpty(f.Value) && f.Annotations[mayBeEmpty] == nil {
+			err = cmp.Or(err, NoValue("--"+f.Name))
+		}
+	})
+	return err
 }
 
 // isEmpty reports whether a string or a list is empty. Other types refuse that when they parse it.
