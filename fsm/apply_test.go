@@ -488,6 +488,21 @@ var costly = []struct {
 		c.vary = func(n int, next *api.Command) { next.Grant, next.Specs = grants[n%63], all[n%63:][:1] }
 		return api.Command{Op: api.OpDetach, Session: 1, HoldKey: api.HashHoldKey("k"), MaxHold: api.Hour}
 	}},
+	{api.OpFinish, "finish of a ticket for which 60,000 readers wait", func(c *costs) api.Command {
+		all, key := names(64, api.Exclusive), api.HashHoldKey("k")
+		g := c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: all}).Grant
+		c.do(api.Command{Op: api.OpDetach, Session: 1, Grant: g, Specs: all, HoldKey: key, Stage: 1, MaxHold: api.Hour})
+		for i := range 60_000 {
+			c.do(api.Command{
+				Op: api.OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: names(1, api.Shared), Wait: api.Forever,
+			})
+		}
+		finish := api.Command{Op: api.OpFinish, Session: 1, HoldKey: key, Stage: 1}
+		for _, spec := range all {
+			finish.Specs = append(finish.Specs, api.LockSpec{Name: spec.Name})
+		}
+		return finish
+	}},
 	{api.OpRead, "read", func(*costs) api.Command { return api.Command{Op: api.OpRead, Nonce: api.Nonce{Lo: 1}} }},
 	{api.OpLevel, "level", func(*costs) api.Command {
 		return api.Command{Op: api.OpLevel, Nonce: api.Nonce{Lo: 1}, Level: api.LevelLatest}
