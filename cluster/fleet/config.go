@@ -3,7 +3,6 @@ package fleet
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -16,7 +15,6 @@ import (
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // Config configures a replica. All replicas can have the same. It needs exactly one of Join,
@@ -195,15 +193,6 @@ func (c *Config) leaseTTL() time.Duration {
 
 func (c *Config) join() []string {
 	return strings.Fields(strings.Join(c.Join, " "))
-}
-
-// keys returns the fleet's keys. A replica that is alone gets a random one, so that other users of
-// its host cannot connect.
-func (c *Config) keys() certs.Fleet {
-	if c.Alone {
-		return certs.Fleet{Name: c.Name, Key: []byte(rand.Text() + rand.Text())}
-	}
-	return certs.Fleet{Name: c.Name, Key: c.Key, OtherKeys: c.OtherKeys}
 }
 
 func (c *Config) node() cluster.Config {

@@ -1,0 +1,19 @@
+package fleet
+
+import (
+	"crypto/rand"
+
+	"github.com/lockd-io/lockd/lockapi/certs"
+)
+
+// isPrivate reports whether no other process can connect to the replica.
+func (c *Config) isPrivate() bool { return c.Alone && len(c.Key) == 0 && len(c.OtherKeys) == 0 }
+
+// keys returns the fleet's keys. A private replica gets a random one, so that other users of its
+// host cannot connect.
+func (c *Config) keys() certs.Fleet {
+	if c.isPrivate() {
+		return certs.Fleet{Name: c.Name, Key: []byte(rand.Text() + rand.Text())}
+	}
+	return certs.Fleet{Name: c.Name, Key: c.Key, OtherKeys: c.OtherKeys}
+}
