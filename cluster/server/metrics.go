@@ -3,15 +3,14 @@ package server
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/http"
 	"reflect"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -46,7 +45,8 @@ type buildInfo struct {
 	Running bool `gauge:"lockd_build_info,version" help:"Always 1. The label is this node's version."`
 }
 
-// counts returns the server's counts, and each protocol's struct of the same kind.
+// counts returns the server's counts, and for each protocol a struct of the same kind or a
+// gatherer.
 func (s *Server) counts(ctx context.Context) []any {
 	state := stateCountsOf(s.node.Serving().Confirmation(ctx)) // before the state is read
 	c := counts{Metrics: s.node.Admin().Metrics(), Port: s.port.Stats(), State: state}
@@ -69,22 +69,81 @@ func (s *Server) counts(ctx context.Context) []any {
 	return all
 }
 
-// metricsHandler serves GET /metrics: the server's counters, plus the Go runtime's and the
-// process's. It calls read once per request, with the request's context, because the jobs that it
-// returns depend on the client's rights.
+// A gatherer returns finished metrics, as a registry of Prometheus's client does. This package must
+// not import that client: it imports expvar, which publishes the host program's command line on
+// http.DefaultServeMux.
+type gatherer interface {
+	Gather() ([]*dto.MetricFamily, error)
+}
+
+// metricsHandler serves GET /metrics. It calls read once per request, with the request's context,
+// because the jobs that it returns depend on the client's rights.
 func metricsHandler(read func(context.Context) []any) http.Handler {
-	process := prometheus.NewRegistry()
-	process.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		node := prometheus.NewRegistry()
-		for _, now := range read(r.Context()) {
-			all := seriesOf(reflect.TypeOf(now), nil, make(map[string]*prometheus.Desc))
-			if c, ok := now.(counts); ok && !c.State.Confirmed {
-				all = slices.DeleteFunc(all, func(s series) bool { return needsConfirmation(s.name) })
-			}
-			node.MustRegister(nodeCollector{now, all})
+		families, err := gather(read(r.Context()))
+		if err != nil {
+			http.Error(w, "cannot gather the metrics: "+err.Error(), http.StatusInternalServerError)
+			return
 		}
-		promhttp.HandlerFor(prometheus.Gatherers{node, process}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
+		writeMetrics(w, r, families)
+	})
+}
+
+// gather returns the metrics of the process and of parts, sorted by name. A part's metric replaces
+// the process's metric of the same name.
+func gather(parts []any) ([]*dto.MetricFamily, error) {
+	all := processFamilies()
+	for _, part := range parts {
+		source, isGatherer := part.(gatherer)
+		if !isGatherer {
+			all = append(all, familiesOf(part)...)
+			continue
+		}
+		families, err := source.Gather()
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, families...)
+	}
+	byName := make(map[string]*dto.MetricFamily)
+	for _, family := range all {
+		byName[family.GetName()] = family
+	}
+	return slices.SortedFunc(maps.Values(byName), func(a, b *dto.MetricFamily) int {
+		return strings.Compare(a.GetName(), b.GetName())
+	}), nil
+}
+
+// familiesOf converts a struct such as counts. A metric takes its help from its first field, and is
+// omitted if it has no sample.
+func familiesOf(part any) []*dto.MetricFamily {
+	byName := make(map[string]*dto.MetricFamily)
+	all := seriesOf(reflect.TypeOf(part), nil)
+	if c, ok := part.(counts); ok && !c.State.Confirmed {
+		all = slices.DeleteFunc(all, func(s series) bool { return needsConfirmation(s.name) })
+	}
+	for _, s := range all {
+		family := byName[s.name]
+		if family == nil {
+			family = &dto.MetricFamily{Name: &s.name, Help: new(helpOf(s.name, s.help)), Type: &s.kind}
+			byName[s.name] = family
+		}
+		family.Metric = append(family.Metric, s.samples(reflect.ValueOf(part).FieldByIndex(s.field))...)
+	}
+	var families []*dto.MetricFamily
+	for _, family := range byName {
+		if len(family.Metric) > 0 {
+			slices.SortFunc(family.Metric, compareLabels)
+			families = append(families, family)
+		}
+	}
+	return families
+}
+
+// compareLabels orders the samples of one metric.
+func compareLabels(a, b *dto.Metric) int {
+	return slices.CompareFunc(a.Label, b.Label, func(a, b *dto.LabelPair) int {
+		return strings.Compare(a.GetValue(), b.GetValue())
 	})
 }
 
@@ -93,12 +152,12 @@ func metricsHandler(read func(context.Context) []any) http.Handler {
 // key and field, with the key as the label value.
 type series struct {
 	name  string
-	field []int // index, for FieldByIndex
-	inner []int // for a map, the index within its elements
-	desc  *prometheus.Desc
-	kind  prometheus.ValueType // unless it is a histogram
-	label string               // of the metric; "" if it has none
-	value []string             // of the label; nil for an array, or without a label
+	help  string
+	kind  dto.MetricType
+	field []int    // index, for FieldByIndex
+	inner []int    // for a map, the index within its elements
+	label string   // the metric's labels, separated by spaces; "" if it has none
+	value []string // of the label; nil for an array, or without a label
 }
 
 // element returns the label value of an element of an array, which is indexed by op or by status.
@@ -109,24 +168,26 @@ func (s *series) element(i int) string {
 	return api.Status(i).String()
 }
 
-// seriesOf lists the series of t, the struct at index at in counts, recursively. A metric takes its
-// help from its first field.
-func seriesOf(t reflect.Type, at []int, descs map[string]*prometheus.Desc) (all []series) {
+// seriesOf lists the series of t, the struct at index at in counts, recursively.
+func seriesOf(t reflect.Type, at []int) (all []series) {
 	for f := range t.Fields() {
-		s := series{field: append(slices.Clone(at), f.Index...), kind: prometheus.GaugeValue}
-		if f.Tag.Get("counter") != "" {
-			s.kind = prometheus.CounterValue
+		s := series{field: append(slices.Clone(at), f.Index...), help: f.Tag.Get("help"), kind: dto.MetricType_GAUGE}
+		switch {
+		case f.Tag.Get("counter") != "":
+			s.kind = dto.MetricType_COUNTER
+		case f.Tag.Get("histogram") != "":
+			s.kind = dto.MetricType_HISTOGRAM
 		}
 		tag := cmp.Or(f.Tag.Get("gauge"), f.Tag.Get("counter"), f.Tag.Get("histogram"))
 		if f.Type.Kind() == reflect.Map {
-			for _, each := range seriesOf(f.Type.Elem(), nil, descs) {
+			for _, each := range seriesOf(f.Type.Elem(), nil) {
 				each.field, each.inner = s.field, each.field
 				all = append(all, each)
 			}
 			continue
 		}
 		if tag == "" {
-			all = append(all, seriesOf(f.Type, s.field, descs)...)
+			all = append(all, seriesOf(f.Type, s.field)...)
 			continue
 		}
 		name, label, _ := strings.Cut(tag, ",")
@@ -135,10 +196,6 @@ func seriesOf(t reflect.Type, at []int, descs map[string]*prometheus.Desc) (all 
 		if one {
 			s.value = []string{value}
 		}
-		if descs[name] == nil {
-			descs[name] = prometheus.NewDesc(name, helpOf(name, f.Tag.Get("help")), strings.Fields(label), nil)
-		}
-		s.desc = descs[name]
 		all = append(all, s)
 	}
 	return all
@@ -149,47 +206,50 @@ type labeled interface {
 	Sample() (value float64, labels []string)
 }
 
-type nodeCollector struct {
-	now any
-	all []series
-}
-
-func (c nodeCollector) Describe(to chan<- *prometheus.Desc) {
-	for _, s := range c.all {
-		to <- s.desc
-	}
-}
-
-func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
-	now := reflect.ValueOf(c.now)
-	for _, s := range c.all {
-		switch v := now.FieldByIndex(s.field); v.Kind() {
-		case reflect.Array:
-			for i := range v.Len() {
-				if n := number(v.Index(i)); n > 0 {
-					to <- prometheus.MustNewConstMetric(s.desc, s.kind, n, s.element(i))
-				}
-			}
-		case reflect.Map:
-			for key, element := range v.Seq2() {
-				to <- prometheus.MustNewConstMetric(s.desc, s.kind, number(element.FieldByIndex(s.inner)), key.String())
-			}
-		case reflect.Slice:
-			for _, element := range v.Seq2() {
-				value, labels := element.Interface().(labeled).Sample()
-				to <- prometheus.MustNewConstMetric(s.desc, s.kind, value, labels...)
-			}
-		default:
-			switch h := v.Interface().(type) {
-			case admin.Histogram:
-				to <- histogramOf(s.desc, h.Buckets[:], h.Bound, h.Sum.Seconds())
-			case admin.LockHistogram:
-				to <- histogramOf(s.desc, h.Buckets[:], h.Bound, h.SumSeconds)
-			default:
-				to <- prometheus.MustNewConstMetric(s.desc, s.kind, number(v), s.value...)
+// samples converts v, the value of the series' field.
+func (s *series) samples(v reflect.Value) (all []*dto.Metric) {
+	switch v.Kind() {
+	case reflect.Array:
+		for i := range v.Len() {
+			if n := number(v.Index(i)); n > 0 {
+				all = append(all, s.sample(n, s.element(i)))
 			}
 		}
+	case reflect.Map:
+		for key, element := range v.Seq2() {
+			all = append(all, s.sample(number(element.FieldByIndex(s.inner)), key.String()))
+		}
+	case reflect.Slice:
+		for _, element := range v.Seq2() {
+			value, labels := element.Interface().(labeled).Sample()
+			all = append(all, s.sample(value, labels...))
+		}
+	default:
+		switch h := v.Interface().(type) {
+		case admin.Histogram:
+			all = append(all, histogramOf(h.Buckets[:], h.Bound, h.Sum.Seconds()))
+		case admin.LockHistogram:
+			all = append(all, histogramOf(h.Buckets[:], h.Bound, h.SumSeconds))
+		default:
+			all = append(all, s.sample(number(v), s.value...))
+		}
 	}
+	return all
+}
+
+// sample returns a sample of a counter or a gauge. It takes one value for each of the labels.
+func (s *series) sample(value float64, labelValues ...string) *dto.Metric {
+	m := new(dto.Metric)
+	for i, name := range strings.Fields(s.label) {
+		m.Label = append(m.Label, &dto.LabelPair{Name: &name, Value: &labelValues[i]})
+	}
+	slices.SortFunc(m.Label, func(a, b *dto.LabelPair) int { return strings.Compare(a.GetName(), b.GetName()) })
+	if s.kind == dto.MetricType_COUNTER {
+		m.Counter = &dto.Counter{Value: &value}
+	} else {
+		m.Gauge = &dto.Gauge{Value: &value}
+	}
+	return m
 }
 
 // number converts a field to a sample: times to seconds, and true to 1.
@@ -217,14 +277,14 @@ func number(v reflect.Value) float64 {
 }
 
 // histogramOf converts a histogram to cumulative buckets in seconds, for Prometheus.
-func histogramOf(d *prometheus.Desc, each []uint64, boundOf func(int) time.Duration, seconds float64,
-) prometheus.Metric {
-	buckets, sum := make(map[float64]uint64), uint64(0)
+func histogramOf(each []uint64, boundOf func(int) time.Duration, seconds float64) *dto.Metric {
+	var buckets []*dto.Bucket
+	var count uint64
 	for i, n := range each {
-		sum += n
+		count += n
 		if bound := boundOf(i); bound > 0 {
-			buckets[bound.Seconds()] = sum
+			buckets = append(buckets, &dto.Bucket{UpperBound: new(bound.Seconds()), CumulativeCount: new(count)})
 		}
 	}
-	return prometheus.MustNewConstHistogram(d, sum, seconds, buckets)
+	return &dto.Metric{Histogram: &dto.Histogram{Bucket: buckets, SampleCount: &count, SampleSum: &seconds}}
 }

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -101,28 +100,41 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 		t.Errorf("docs/reference/metrics.md lists\n%s\nand GET /metrics shows\n%s",
 			strings.Join(documented, "\n"), strings.Join(shown, "\n"))
 	}
-	descs := make(map[string]*prometheus.Desc)
-	var all []series
 	for _, part := range full {
-		all = append(all, seriesOf(reflect.TypeOf(part), nil, descs)...)
-	}
-	for name, d := range descs {
-		i := slices.IndexFunc(all, func(s series) bool { return s.desc == d })
-		if label := all[i].label; label != "" && rows[name].labels != label {
-			t.Errorf("docs/reference/metrics.md does not say that %s has the label %s", name, label)
+		for _, s := range seriesOf(reflect.TypeOf(part), nil) {
+			if s.label != "" && rows[s.name].labels != s.label {
+				t.Errorf("docs/reference/metrics.md does not say that %s has the label %s", s.name, s.label)
+			}
 		}
 	}
+}
+
+// monitoringQueries returns the files that have the alerts and the dashboard.
+func monitoringQueries(t *testing.T) (queries string) {
+	for _, name := range []string{"alerts.yaml", "grafana.json"} {
+		text, err := os.ReadFile("../../packaging/monitoring/" + name)
+		require.NoError(t, err)
+		queries += string(text)
+	}
+	return queries
+}
+
+// An embedded node serves the standard metrics that the alerts and the dashboard use.
+func TestUsedProcessMetricsAreServed(t *testing.T) {
+	used := regexp.MustCompile(`\b(go|process)_\w+`).FindAllString(monitoringQueries(t), -1)
+	require.NotEmpty(t, used)
+	text := exposition(t, nil)
+	for _, name := range used {
+		require.Regexp(t, `(?m)^`+name+` [0-9.]*[1-9]`, text, "want a positive value")
+	}
+	const start = `(?m)^process_start_time_seconds .*`
+	require.Contains(t, exposition(t, nil), regexp.MustCompile(start).FindString(text)+"\n", "want a constant")
 }
 
 // A metric is stable if an alert or the dashboard uses it. The help and the reference mark all
 // others as experimental.
 func TestOnlyUsedMetricsAreStable(t *testing.T) {
-	read := func(path string) string {
-		text, err := os.ReadFile("../../" + path)
-		require.NoError(t, err)
-		return string(text)
-	}
-	queries := read("packaging/monitoring/alerts.yaml") + read("packaging/monitoring/grafana.json")
+	queries := monitoringQueries(t)
 	var used []string
 	for _, m := range regexp.MustCompile(`\b(lockd_\w+?)(_bucket|_sum|_count)?\b`).FindAllStringSubmatch(queries, -1) {
 		used = append(used, m[1])
@@ -183,11 +195,6 @@ func TestMetricsAreAsCounted(t *testing.T) {
 	} {
 		if !strings.Contains(text, "\n"+line+"\n") {
 			t.Errorf("not shown: %s", line)
-		}
-	}
-	for _, prefix := range []string{"go_goroutines", "process_cpu_seconds_total"} {
-		if !strings.Contains(text, "\n"+prefix) {
-			t.Errorf("%s is missing", prefix)
 		}
 	}
 }

@@ -48,14 +48,10 @@ var embedded = []string{
 
 // inFleet lists the further modules of a program with a fleet, or with a node that serves clients.
 var inFleet = []string{
-	"github.com/beorn7/perks",
-	"github.com/cespare/xxhash/v2",
 	"github.com/coder/websocket",
 	"github.com/munnerz/goautoneg",
-	"github.com/prometheus/client_golang",
 	"github.com/prometheus/client_model",
 	"github.com/prometheus/common",
-	"github.com/prometheus/procfs",
 	"go.yaml.in/yaml/v3",
 	"golang.org/x/text",
 	"google.golang.org/genproto/googleapis/rpc",

@@ -57,7 +57,8 @@ type Extension struct {
 	Register func(grpc.ServiceRegistrar)
 	// Handler adds paths to the HTTP server.
 	Handler SubHandler
-	// Metrics returns a struct whose tags name metrics, like those of admin.Metrics.
+	// Metrics returns a struct whose tags name metrics, like those of admin.Metrics, or else
+	// a prometheus.Gatherer.
 	Metrics func() any
 	// Mirror returns the names that the Redis mirror cannot publish, and why it cannot use Redis,
 	// or nil. It must not block.

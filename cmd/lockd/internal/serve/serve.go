@@ -30,7 +30,7 @@ const stopTimeout = 5 * time.Second
 
 // protocols returns what the lockd command serves in addition to gRPC and HTTP.
 func protocols(mirror *mirrorFlags) []server.Protocol {
-	all := []server.Protocol{resp.Protocol{Scripts: true}, etcd.Protocol{}}
+	all := []server.Protocol{resp.Protocol{Scripts: true}, etcd.Protocol{}, runtimeMetrics{}}
 	if mirror.options.URL != "" {
 		all = append(all, mirror.options)
 	}
