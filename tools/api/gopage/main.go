@@ -19,12 +19,22 @@ import (
 )
 
 func main() {
+	var sections []*section
 	for _, dir := range os.Args[1:] {
-		p, err := load(dir)
+		s, err := load(dir)
 		if err != nil {
 			log.Fatal(err)
 		}
-		p.print()
+		sections = append(sections, s)
+	}
+	fmt.Println()
+	for _, s := range sections {
+		anchor := strings.ReplaceAll(s.ImportPath, "/", "")
+		summary := strings.TrimPrefix(s.Synopsis(s.Doc), "Package "+s.Name+" ")
+		fmt.Printf("- [`%s`](#%s) %s\n", s.ImportPath, anchor, summary)
+	}
+	for _, s := range sections {
+		s.print()
 	}
 }
 
