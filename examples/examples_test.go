@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 
 var buildExamples = sync.OnceValues(func() ([]byte, error) {
 	return exec.Command("go", "build", "-ldflags=-s -w", "-o", binaries, // links faster without symbols
-		"./twobackends", "./nightly", "./printer", "./embed", "./fleet").CombinedOutput()
+		"./twobackends", "./nightly", "./printer", "./embed", "./fleet", "./farm").CombinedOutput()
 })
 
 // command returns a command that runs an example, lockd or lockd-jepsen.

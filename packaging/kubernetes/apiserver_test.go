@@ -32,32 +32,34 @@ metadata:
     pod-security.kubernetes.io/warn: restricted
 `
 
-// A real API server accepts the fleet's example, and finds it within the restricted Pod Security
-// profile. No pod runs. It needs etcd and kube-apiserver in PATH: see .ci/deps.
-func TestFleetExampleOnAnAPIServer(t *testing.T) {
+// A real API server accepts the examples' manifests, and finds them within the restricted Pod
+// Security profile. No pod runs. It needs etcd and kube-apiserver in PATH: see .ci/deps.
+func TestExamplesOnAnAPIServer(t *testing.T) {
 	api := startAPIServer(t)
 	if problem := api.send(http.MethodPost, "/api/v1/namespaces", namespace); problem != "" {
 		t.Fatalf("got %v; want none", problem)
 	}
-	paths := []string{
-		"/api/v1/namespaces/billing/services",
-		"/api/v1/namespaces/billing/services",
-		"/apis/policy/v1/namespaces/billing/poddisruptionbudgets",
-		"/apis/apps/v1/namespaces/billing/deployments",
+	paths := map[string]string{
+		"Service":             "/api/v1/namespaces/billing/services",
+		"PodDisruptionBudget": "/apis/policy/v1/namespaces/billing/poddisruptionbudgets",
+		"Deployment":          "/apis/apps/v1/namespaces/billing/deployments",
+		"StatefulSet":         "/apis/apps/v1/namespaces/billing/statefulsets",
 	}
-	objects := strings.Split(string(file(t, "../../examples/fleet/kubernetes.yaml")), "\n---\n")
-	if len(objects) != len(paths) {
-		t.Fatalf("got %d objects; want %d", len(objects), len(paths))
-	}
-	for i, object := range objects {
-		if problem := api.send(http.MethodPost, paths[i]+dryRun, object); problem != "" {
-			t.Errorf("got %v; want none", problem)
+	for _, example := range []string{fleetExample, volumesExample, farmExample} {
+		for _, object := range objectsOf(t, example) {
+			kind := decode(t, []byte(object)).GetObjectKind().GroupVersionKind().Kind
+			require.Contains(t, paths, kind)
+			if problem := api.send(http.MethodPost, paths[kind]+dryRun, object); problem != "" {
+				t.Errorf("%s: got %v; want none", example, problem)
+			}
+			if kind != "Deployment" && kind != "StatefulSet" {
+				continue
+			}
+			privileged := strings.Replace(object, "runAsNonRoot: true", "runAsNonRoot: false", 1)
+			if problem := api.send(http.MethodPost, paths[kind]+dryRun, privileged); !strings.Contains(problem, "PodSecurity") {
+				t.Errorf("%s: the profile is not checked: %q", example, problem)
+			}
 		}
-	}
-	last := len(objects) - 1
-	privileged := strings.Replace(objects[last], "runAsNonRoot: true", "runAsNonRoot: false", 1)
-	if problem := api.send(http.MethodPost, paths[last]+dryRun, privileged); !strings.Contains(problem, "PodSecurity") {
-		t.Errorf("the profile is not checked: %q", problem)
 	}
 }
 
