@@ -34,6 +34,9 @@ type Status struct {
 	// member yet, there is no leader to record its new address, its disk is nearly full, or its
 	// certificate expires soon.
 	Waiting string `json:"waiting,omitempty"`
+	// Obstacle says why nothing is granted through the node, or is empty. Its clients get that when
+	// they connect, for their errors. It is set only in the node's own process.
+	Obstacle string `json:"-"`
 
 	Condition Condition `json:"condition,omitzero"`
 

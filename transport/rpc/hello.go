@@ -118,11 +118,11 @@ func (s *Server) broadcast(h *lockdv1.Hello) {
 // helloOf returns the Hello for a cluster status.
 func helloOf(s admin.Status) *lockdv1.Hello {
 	if service.MightBeCopy(s) {
-		return &lockdv1.Hello{Node: s.Node}
+		return &lockdv1.Hello{Node: s.Node, Obstacle: service.ObstacleOf(s)}
 	}
 	h := &lockdv1.Hello{
 		ClusterId: s.ClusterID, Node: s.Node, Leader: s.Leader, Predecessors: s.Predecessors, AwaitsBackup: s.AwaitsBackup,
-		InGracePeriod: s.GraceMS > 0, Spare: service.RoleOf(s) == service.RoleSpare,
+		InGracePeriod: s.GraceMS > 0, Spare: service.RoleOf(s) == service.RoleSpare, Obstacle: service.ObstacleOf(s),
 	}
 	for _, n := range s.Nodes {
 		if n.Address == "" {

@@ -171,7 +171,9 @@ func (st *sessionStream) call(c *api.Command) (api.SessionID, error) {
 	case r := <-st.opening:
 		return r.Session, nil
 	case <-timeout.C:
-		return 0, fmt.Errorf("%w: this node has no leader", backend.ErrUnavailable)
+		st.mu.Lock()
+		defer st.mu.Unlock()
+		return 0, fmt.Errorf("%w: %s", backend.ErrUnavailable, cmp.Or(st.standing.obstacle, "this node has no leader"))
 	case <-st.written:
 		return 0, backend.ErrClosed
 	}

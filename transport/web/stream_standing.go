@@ -14,16 +14,18 @@ import (
 
 // These headers are in the response to an upgrade.
 const (
-	headerRole    = "Lockd-Role"
-	headerMembers = "Lockd-Members"
+	headerRole     = "Lockd-Role"
+	headerMembers  = "Lockd-Members"
+	headerObstacle = "Lockd-Obstacle"
 )
 
 // A standing is what a node reports when it accepts a stream, and whenever that changes. One
 // goroutine polls it for all streams, which share its strings.
 type standing struct {
-	role    service.Role
-	cluster string // empty unless a new client can rely on it
-	members string // that cluster's addresses, separated by commas
+	role     service.Role
+	obstacle string // why nothing is granted through the node, or ""
+	cluster  string // empty unless a new client can rely on it
+	members  string // that cluster's addresses, separated by commas
 }
 
 // setHeaders reports the standing in the response to an upgrade.
@@ -35,14 +37,20 @@ func (now standing) setHeaders(h http.Header) {
 	if now.members != "" {
 		h.Set(headerMembers, now.members)
 	}
+	if now.obstacle != "" {
+		h.Set(headerObstacle, now.obstacle)
+	}
 }
 
-// changesSince returns the events for a client that knows an earlier standing. The members come
-// first, because a role can make the client leave.
+// changesSince returns the events for a client that knows an earlier standing. The role comes
+// last, because it can make the client leave.
 func (now standing) changesSince(known standing) (events []streamMessage) {
 	if now.members != "" && (now.members != known.members || now.cluster != known.cluster) {
 		events = append(events,
 			streamMessage{Event: "members", Cluster: now.cluster, Members: strings.Split(now.members, ",")})
+	}
+	if now.obstacle != known.obstacle {
+		events = append(events, streamMessage{Event: "obstacle", Error: now.obstacle})
 	}
 	if now.role != known.role {
 		events = append(events, streamMessage{Event: "role", Role: now.role})
@@ -90,9 +98,9 @@ func (s *Server) standing() standing {
 		role = service.RoleLeader
 	}
 	if now.AwaitsBackup || service.MightBeCopy(now) {
-		return standing{role: role}
+		return standing{role: role, obstacle: service.ObstacleOf(now)}
 	}
-	return standing{role, now.ClusterID, joinMembers(service.MembersOf(now))}
+	return standing{role, service.ObstacleOf(now), now.ClusterID, joinMembers(service.MembersOf(now))}
 }
 
 // followStanding notifies a stream of changes, until the returned function is called.

@@ -154,3 +154,17 @@ func TestRoleOvertakesQueuedMessages(t *testing.T) {
 	}
 	<-st.written
 }
+
+// A client might close the connection without an open, so the upgrade has the obstacle too.
+func TestStreamLearnsTheObstacle(t *testing.T) {
+	node := &changingNode{Backend: newBackend(t)}
+	node.set(admin.Status{Leader: "n1", AwaitsBackup: true, Obstacle: "it awaits\r\na backup"})
+	_, address := serveStreams(t, node)
+	c, _ := openStreamAs(t, address, 1, "")
+	assert.Equal(t, "it awaits a backup", c.header.Get("Lockd-Obstacle"))
+	node.set(admin.Status{Leader: "n1", Obstacle: "it waits \xff" + strings.Repeat(".", 5000)})
+	assert.Equal(t, any("it waits ?"+strings.Repeat(".", 1014)), c.expect(`{"event":"obstacle"}`)["error"])
+	node.set(admin.Status{Leader: "n1"})
+	assert.NotContains(t, c.expect(`{"event":"obstacle"}`), "error")
+	assert.NotContains(t, dialStream(t, address).header, "Lockd-Obstacle")
+}

@@ -1,6 +1,10 @@
 package service
 
-import "github.com/lockd-io/lockd/lockapi/admin"
+import (
+	"strings"
+
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
 
 // A Role tells a client with a session how good a choice its node is.
 type Role string
@@ -35,6 +39,26 @@ func RoleOf(now admin.Status) Role {
 	default:
 		return RoleFollower
 	}
+}
+
+// obstacleSizeMax keeps an obstacle and the members within the 4 KiB that proxies allow for the
+// headers of a response.
+const obstacleSizeMax = 1 << 10
+
+// ObstacleOf returns why nothing is granted through the node, or "". The sentence can quote other
+// nodes and the system's errors, so it is reduced to what an HTTP header, a protobuf string and a
+// terminal all accept: a bounded line of printable ASCII.
+func ObstacleOf(now admin.Status) string {
+	text := strings.Map(func(r rune) rune {
+		if r < ' ' || r > '~' {
+			return '?'
+		}
+		return r
+	}, strings.Join(strings.Fields(now.Obstacle), " "))
+	if len(text) > obstacleSizeMax {
+		return text[:obstacleSizeMax-len("...")] + "..."
+	}
+	return text
 }
 
 // IsSpare reports whether the node is a fleet's replica without a log.

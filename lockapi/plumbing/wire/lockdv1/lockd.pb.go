@@ -575,6 +575,7 @@ type Hello struct {
 	InGracePeriod bool     `protobuf:"varint,9,opt,name=in_grace_period,json=inGracePeriod,proto3" json:"in_grace_period,omitempty"` // it grants nothing until the leases of a cluster that it replaces have expired
 	Spare         bool     `protobuf:"varint,10,opt,name=spare,proto3" json:"spare,omitempty"`                                       // the node has no log, so it opens no sessions; draining is set too
 	Fleet         string   `protobuf:"bytes,11,opt,name=fleet,proto3" json:"fleet,omitempty"`                                        // the fleet's name, in quotes; empty if the cluster has fixed members
+	Obstacle      string   `protobuf:"bytes,12,opt,name=obstacle,proto3" json:"obstacle,omitempty"`                                  // why nothing is granted through this node, for error messages; usually empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -682,6 +683,13 @@ func (x *Hello) GetSpare() bool {
 func (x *Hello) GetFleet() string {
 	if x != nil {
 		return x.Fleet
+	}
+	return ""
+}
+
+func (x *Hello) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
 	}
 	return ""
 }
@@ -2872,7 +2880,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\vServerFrame\x12%\n" +
 	"\x05hello\x18\x01 \x01(\v2\x0f.lockd.v1.HelloR\x05hello\x12\x1a\n" +
 	"\boutcomes\x18\x02 \x01(\fR\boutcomes\x12+\n" +
-	"\arefused\x18\x03 \x03(\v2\x11.lockd.v1.RefusedR\arefused\"\xd0\x02\n" +
+	"\arefused\x18\x03 \x03(\v2\x11.lockd.v1.RefusedR\arefused\"\xec\x02\n" +
 	"\x05Hello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -2886,7 +2894,8 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x0fin_grace_period\x18\t \x01(\bR\rinGracePeriod\x12\x14\n" +
 	"\x05spare\x18\n" +
 	" \x01(\bR\x05spare\x12\x14\n" +
-	"\x05fleet\x18\v \x01(\tR\x05fleet\"D\n" +
+	"\x05fleet\x18\v \x01(\tR\x05fleet\x12\x1a\n" +
+	"\bobstacle\x18\f \x01(\tR\bobstacle\"D\n" +
 	"\bOverload\x12\x12\n" +
 	"\x04what\x18\x01 \x01(\tR\x04what\x12$\n" +
 	"\x0eretry_after_ms\x18\x02 \x01(\rR\fretryAfterMs\"\xc0\x01\n" +
