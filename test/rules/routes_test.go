@@ -51,7 +51,9 @@ func routesOf(t *testing.T, moduleDir string, imports []string, main string) []s
 	for _, dir := range imports {
 		blank += fmt.Sprintf("import _ %q\n", module+"/"+dir)
 	}
-	dir := writeFiles(t, map[string]string{"main.go": main, "imports.go": blank, "routes.go": hostSource(t, "routes.go")})
+	dir := writeFiles(t, map[string]string{
+		"main.go": main, "imports.go": blank, "routes.go": hostSource(t, "routes.go"),
+	})
 	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	require.NoError(t, err)
 	goRun := []string{"run", "-C", moduleDir, "-tags="} // even if GOFLAGS has grpcnotrace

@@ -19,6 +19,7 @@ var _ server.Protocol = runtimeMetrics{}
 // Start implements server.Protocol.
 func (runtimeMetrics) Start(*transport.Port, *host.Host) (host.Extension, error) {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(collectors.NewGoCollector())
+	registry.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return host.Extension{Metrics: func() any { return registry }}, nil
 }
