@@ -114,7 +114,7 @@ func (p *Port) route(c *conn) {
 	if p.options.Credentials != nil && l != nil {
 		if l.protocol.Name != TLS.Name {
 			p.refused.Add(1)
-			refuse(c, l.protocol, l.protocol.PlaintextRefusal, codeFailedPrecondition, nil)
+			refuse(c, l.protocol, p.plaintextRefusal(l.protocol), codeFailedPrecondition, nil)
 			return
 		}
 		alpn, err := p.secure(c)

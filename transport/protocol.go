@@ -19,7 +19,7 @@ type Protocol struct {
 	Prefixes []string
 	// Refusal is sent before a connection is closed because the protocol has no listener or a limit
 	// is reached. It is a message in the protocol itself; "" sends nothing. For GRPC, Refusal and
-	// PlaintextRefusal are error messages of at most 126 bytes.
+	// PlaintextRefusal are error messages.
 	Refusal string
 	// PlaintextRefusal is sent to a plaintext connection on a port that requires TLS.
 	PlaintextRefusal string

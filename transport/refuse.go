@@ -104,7 +104,17 @@ func callError(text, code string) string {
 	all := "\x88"
 	for _, header := range [][2]string{{"content-type", "application/grpc"}, {"grpc-status", code},
 		{"grpc-message", text}} {
-		all += "\x00" + string([]byte{byte(len(header[0]))}) + header[0] + string([]byte{byte(len(header[1]))}) + header[1]
+		all += "\x00" + hpackString(header[0]) + hpackString(header[1])
 	}
 	return all
+}
+
+// hpackString encodes s with its length, whose first byte has seven bits (RFC 7541, 5.1).
+func hpackString(s string) string {
+	const firstMax = 127
+	length := []byte{byte(min(len(s), firstMax))}
+	if len(s) >= firstMax {
+		length = binary.AppendUvarint(length, uint64(len(s)-firstMax))
+	}
+	return string(length) + s
 }

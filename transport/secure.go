@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/phrase"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
@@ -57,6 +58,28 @@ func (p *Port) secure(c *conn) (alpn string, err error) {
 	return state.NegotiatedProtocol, nil
 }
 
+// hasUnsharedKey reports whether no other process can have credentials for this port.
+func (p *Port) hasUnsharedKey() bool {
+	return pki.IsFromUnsharedKey(p.options.Credentials.Certificate().Leaf)
+}
+
+// plaintextRefusal returns what a connection without TLS gets. It advises TLS only if that helps.
+func (p *Port) plaintextRefusal(protocol Protocol) string {
+	const text = "lockd: " + pki.AloneRefusal
+	if !p.hasUnsharedKey() {
+		return protocol.PlaintextRefusal
+	}
+	switch protocol.Name {
+	case GRPC.Name:
+		return text
+	case HTTP.Name:
+		return httpResponse("403 Forbidden", "forbidden", text)
+	case RESP.Name:
+		return "-ERR " + text + "\r\n"
+	}
+	return protocol.PlaintextRefusal
+}
+
 // logFailedHandshake logs why a peer was rejected, since the peer itself often learns less. Most
 // client failures are logged at debug level, because they might be port scans. So is a connection
 // that either side has closed, as it does when it stops: a peer that rejects this node sends an
@@ -72,6 +95,10 @@ func (p *Port) logFailedHandshake(c *conn, node bool, err error) {
 	case node:
 		if isWarningDue(&p.lastNodeWarning) {
 			logger.Warn("refused a node: TLS handshake failed", "peer", c.RemoteAddr(), "error", err)
+		}
+	case p.hasUnsharedKey() && p.hasOtherKey(err):
+		if isWarningDue(&p.lastClientWarning) {
+			logger.Warn("refused a client: "+phrase.IsAlone+": set Key in its fleet.Config", "peer", c.RemoteAddr())
 		}
 	case p.hasOtherKey(err) && isWarningDue(&p.lastClientWarning):
 		logger.Warn("refused a client that does not share this node's fleet key: "+

@@ -6,6 +6,8 @@ package phrase
 const (
 	// IsNode is in a node's response to a client that needs a real Redis or etcd server.
 	IsNode = "this is a lockd node"
+	// IsAlone is in the error of any process that connects to a replica with an unshared key.
+	IsAlone = "the replica is Alone and has no Key, so it admits no other process"
 	// NeedsTLS is in a node's response to a plaintext request, in any client protocol.
 	NeedsTLS = "this port needs TLS"
 	// NotServed is in a port's response while it has no server for gRPC or HTTP.

@@ -5,11 +5,15 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/hkdf"
+	"crypto/rand"
 	"crypto/sha256"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
+	"slices"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/phrase"
 )
 
 // FleetIssuer is the common name of every CA that comes from a fleet's key. Like the derivation of
@@ -18,6 +22,27 @@ const FleetIssuer = "lockd fleet CA"
 
 // IsFromFleet reports whether c, which may be nil, claims that some fleet's CA issued it.
 func IsFromFleet(c *x509.Certificate) bool { return c != nil && c.Issuer.CommonName == FleetIssuer }
+
+// unsharedMark begins a key from NewUnsharedKey, and is the organizational unit of that key's CA. The
+// Python and JavaScript clients look for it too, so it must never change.
+const unsharedMark = "lockd: Alone without a Key"
+
+// AloneRemedy follows phrase.IsAlone.
+const AloneRemedy = "set Key in its fleet.Config, and give this program the same key, " +
+	"or files that lockd cert client issues from it"
+
+// AloneRefusal is the whole message for a process that connects to a replica with an unshared key.
+const AloneRefusal = phrase.IsAlone + ": " + AloneRemedy
+
+// NewUnsharedKey returns a random fleet key that no other process will have. Its certificates say
+// so, because a client that rejects one gets nothing else from the node.
+func NewUnsharedKey() []byte { return []byte(unsharedMark + rand.Text() + rand.Text()) }
+
+// IsFromUnsharedKey reports whether c, which may be nil, claims to come from a key of NewUnsharedKey.
+// Any certificate can claim that, so the result must only choose a message.
+func IsFromUnsharedKey(c *x509.Certificate) bool {
+	return IsFromFleet(c) && slices.Contains(c.Issuer.OrganizationalUnit, unsharedMark)
+}
 
 // Always returns a period that contains the time of any clock. Its end means "no expiry" in RFC
 // 5280. It is for processes with a fleet's key, which could issue another certificate anyway.
@@ -51,6 +76,9 @@ func fleetCA(fleetKey []byte, name string) (*CA, error) {
 		return nil, err
 	}
 	template.MaxPathLen = 1 // see FleetClient
+	if bytes.HasPrefix(fleetKey, []byte(unsharedMark)) {
+		template.Subject.OrganizationalUnit = []string{unsharedMark}
+	}
 	pair, err := sign(template, template, key, key)
 	if err != nil {
 		return nil, err

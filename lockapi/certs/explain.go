@@ -19,6 +19,9 @@ var ErrFleetKey = errors.New("the fleet's key or name differs")
 // errOtherFiles is not ErrFleetKey, whose remedy is to give a process the key.
 var errOtherFiles = errors.New("this side's files are from a retired fleet key, or from another fleet")
 
+// errAlone is not ErrFleetKey either, because no key would help.
+var errAlone = errors.New(phrase.IsAlone)
+
 // The alerts with which a peer rejects a certificate's issuer.
 const (
 	alertUnknownCA      = "tls: unknown certificate authority"
@@ -48,6 +51,8 @@ func explain(err error) error {
 	switch {
 	case err == nil, errors.As(err, new(*pki.Problem)):
 		return err
+	case pki.IsFromUnsharedKey(rejected(err)):
+		return problem(errAlone, pki.AloneRemedy)
 	case pki.IsFromFleet(rejected(err)):
 		return problem(ErrFleetKey, "the other side uses a fleet key, and this side has none")
 	case errors.As(err, new(x509.UnknownAuthorityError)):
@@ -71,10 +76,10 @@ func explain(err error) error {
 // misconfiguration, even if only its message survives, as in gRPC errors. It returns other errors
 // unchanged. c may be nil.
 func (c *Credentials) Explain(err error) error {
-	if c == nil || err == nil || errors.As(err, new(*pki.Problem)) {
+	peer := rejected(err)
+	if c == nil || err == nil || errors.As(err, new(*pki.Problem)) || pki.IsFromUnsharedKey(peer) {
 		return explain(err)
 	}
-	peer := rejected(err)
 	unknown := errors.As(err, new(x509.UnknownAuthorityError))
 	if c.fleet == nil {
 		otherKey := unknown && pki.IsFromFleet(peer) || strings.Contains(err.Error(), alertUnknownCA)

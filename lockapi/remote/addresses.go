@@ -21,13 +21,14 @@ type addressBook struct {
 	members         []string          // advertised by nodes
 	nodes           map[string]string // node ID -> the address at which it responded
 	avoided         map[string]avoidance
-	failed          map[string]error // given address -> last dial error
-	cluster         string           // the client's cluster ID; empty until a node reports it
-	clusterEndpoint string           // the endpoint that reported cluster
-	predecessors    []string         // lost clusters that it replaces
-	fleet           string           // the cluster's; empty if it is no fleet
-	mayJoin         bool             // a new cluster of that fleet is no conflict; see fleet.go
-	joinObstacle    error            // why the client has not joined one
+	failed          map[string]error  // given address -> last dial error
+	obstacles       map[string]string // address -> why its node granted nothing at the last dial
+	cluster         string            // the client's cluster ID; empty until a node reports it
+	clusterEndpoint string            // the endpoint that reported cluster
+	predecessors    []string          // lost clusters that it replaces
+	fleet           string            // the cluster's; empty if it is no fleet
+	mayJoin         bool              // a new cluster of that fleet is no conflict; see fleet.go
+	joinObstacle    error             // why the client has not joined one
 
 	membership    context.Context // see Backend.Membership; nil until it is asked for
 	endMembership context.CancelFunc
@@ -45,8 +46,8 @@ type avoidance struct {
 
 func newAddressBook(endpoints []string) *addressBook {
 	return &addressBook{given: slices.Clone(endpoints), nodes: make(map[string]string),
-		avoided: make(map[string]avoidance),
-		failed:  make(map[string]error), clusterKnown: make(map[string]bool), foreign: make(map[string]foreignNode)}
+		avoided: make(map[string]avoidance), obstacles: make(map[string]string),
+		failed: make(map[string]error), clusterKnown: make(map[string]bool), foreign: make(map[string]foreignNode)}
 }
 
 // endpoints returns the given and the learned addresses.
@@ -89,6 +90,37 @@ func (b *addressBook) noteDial(address string, err error) {
 	case slices.Contains(b.given, address):
 		b.failed[address] = reason(err)
 	}
+}
+
+// noteObstacle records what a dial has learned. obstacle is "" if the node has named none, or was
+// not reached.
+func (b *addressBook) noteObstacle(address, obstacle string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if obstacle == "" {
+		delete(b.obstacles, address)
+	} else {
+		b.obstacles[address] = obstacle
+	}
+}
+
+// obstacleAt returns the first of the addresses whose node has named an obstacle, or nil.
+func (b *addressBook) obstacleAt(addresses []string) *obstacleError {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, address := range addresses {
+		if text := b.obstacles[address]; text != "" {
+			return &obstacleError{address, text}
+		}
+	}
+	return nil
+}
+
+// forgetObstacles is called once a node serves the client, which then stops dialing the others.
+func (b *addressBook) forgetObstacles() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	clear(b.obstacles)
 }
 
 // failures returns the endpoints passed to Open, each with its last dial error.

@@ -265,6 +265,7 @@ func (c *connector) use(l *link) {
 	h := l.hello.Load()
 	c.b.log.Info("remote: connected", "address", l.address, "node", h.GetNode(), "leader", h.GetLeader())
 	c.b.useLink(l)
+	c.b.book.noteObstacle(l.address, "") // the link's hello stays current
 	c.closeLink()
 	c.link, c.rank = l, c.rankOf(l)
 }
@@ -471,6 +472,7 @@ func (c *connector) endSearch() {
 	if c.link.responded.Load() || time.Since(c.link.established) > stableAfter {
 		c.search = search{}
 		c.dialer.forgetIdle()
+		c.b.book.forgetObstacles()
 	}
 }
 

@@ -37,6 +37,8 @@ type UnreachedError struct {
 	source    string // see Options.source
 	newFleet  error  // why the client does not join its fleet's new cluster, or nil
 	cause     error  // the context's error, or nil
+
+	obstacle *obstacleError // of a node that responds, even if the client cannot use it; or nil
 }
 
 // An EndpointError is the result of the last connection attempt to an endpoint. Err is nil if the
@@ -94,8 +96,11 @@ func (b *Backend) Reach(ctx context.Context) error {
 // unreachedError describes the endpoints. cause is the error of the caller's context, or nil.
 func (b *Backend) unreachedError(cause error) error {
 	e := &UnreachedError{Endpoints: b.book.failures(), source: b.options.source, cause: cause}
+	for _, endpoint := range b.book.endpoints() {
+		e.obstacle = cmp.Or(e.obstacle, b.book.obstacleAt(b.addressesOf(endpoint)))
+	}
 	if l := b.responsiveLink(); l != nil {
-		e.connected = l.address
+		e.connected, e.obstacle = l.address, cmp.Or(l.obstacle(), e.obstacle)
 		if h := l.hello.Load(); h.GetSpare() {
 			e.spareOf = h.GetLeaderAddress()
 		}
@@ -103,6 +108,9 @@ func (b *Backend) unreachedError(cause error) error {
 	}
 	e.newFleet = b.book.obstacleToJoining()
 	for i, p := range e.Endpoints {
+		if p.Err == nil && b.book.obstacleAt(b.addressesOf(p.Endpoint)) != nil {
+			continue // it has responded
+		}
 		unfinished := dial.ErrSilent // a dial or a request is still pending
 		if len(b.addressesOf(p.Endpoint)) == 0 {
 			unfinished = dnscache.ErrPending
@@ -137,6 +145,21 @@ var (
 	_ backend.Diagnosed = (*UnreachedError)(nil)
 )
 
+// An obstacleError is a node's own account of why nothing is granted through it.
+type obstacleError struct{ address, text string }
+
+func (e *obstacleError) Error() string { return "the node at " + e.address + " says: " + e.text }
+
+// obstacle returns the current obstacle of the link's node, or nil.
+func (l *link) obstacle() *obstacleError {
+	if text := l.hello.Load().GetObstacle(); text != "" {
+		return &obstacleError{l.address, text}
+	}
+	return nil
+}
+
+// Nodes of 0.2.0 name no obstacle. Their hellos have flags for these two.
+
 var errAwaitsBackup = errors.New("the cluster replaces a lost one and grants nothing until its backup is " +
 	"restored (lockd snapshot restore)")
 
@@ -153,11 +176,13 @@ func (b *Backend) Diagnose() error {
 	case l == nil:
 		return b.unreachedError(nil)
 	}
-	switch h := l.hello.Load(); {
-	case h.GetAwaitsBackup():
+	switch h, obstacle := l.hello.Load(), l.obstacle(); {
+	case h.GetAwaitsBackup() && obstacle == nil:
 		return errAwaitsBackup
 	case isLeaderless(h), h.GetSpare():
 		return b.unreachedError(nil)
+	case obstacle != nil:
+		return obstacle
 	case h.GetInGracePeriod():
 		return errGracePeriod
 	}
@@ -185,7 +210,7 @@ func (e *UnreachedError) Diagnosis() string {
 	var at []string
 	for _, p := range e.Endpoints {
 		switch {
-		case p.Err == nil:
+		case p.Err == nil, isAlone(p.Err): // the remedy says it all
 			at = append(at, p.Endpoint)
 		case needsTLS(p.Err): // without the node's advice, which is for other clients
 			at = append(at, p.Endpoint+" ("+phrase.NeedsTLS+")")
@@ -195,6 +220,9 @@ func (e *UnreachedError) Diagnosis() string {
 	}
 	problem, remedy := e.likelyCause()
 	text := problem + " at " + strings.Join(at, ", ") + ": " + remedy
+	if e.obstacle != nil {
+		text += ". The node at " + e.obstacle.address + " says: " + e.obstacle.text
+	}
 	if e.source != "" {
 		text += ". " + e.source
 	}
@@ -215,11 +243,15 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 	switch {
 	case some(is(backend.ErrOverloaded)):
 		return "no node accepts this client", "retry later"
+	case e.obstacle != nil && (e.connected == "" || e.spareOf != ""):
+		return "nothing is granted", "run lockd status --endpoints " + usertext.Word(e.obstacle.address)
 	case e.spareOf != "":
 		return "no member was found", e.connected + " is a spare, which has no log: add a member to the endpoints, " +
 			"such as " + e.spareOf
 	case !e.Failed():
 		return "no node with a leader was found", "run lockd status --endpoints " + usertext.Word(e.responder())
+	case some(isAlone):
+		return "cannot connect to a node", pki.AloneRefusal
 	case some(is(api.ErrFormat)):
 		return "no node of this build was found", "build the client and the nodes from the same version of lockd"
 	case some(needsTLS), some(is(dial.ErrClear)):
@@ -273,6 +305,9 @@ func isWebServer(err error) bool {
 
 // needsTLS reports whether err is a node's response to a plaintext request, over gRPC or HTTP.
 func needsTLS(err error) bool { return strings.Contains(err.Error(), phrase.NeedsTLS) }
+
+// isAlone reports whether err comes from a replica that admits no other process.
+func isAlone(err error) bool { return strings.Contains(err.Error(), phrase.IsAlone) }
 
 // The Backend itself retries a read or an attach that an overloaded node refuses, while its callers
 // only wait. So the refusal is its diagnosis until a retry succeeds, or none follows.

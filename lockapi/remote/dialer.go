@@ -175,6 +175,11 @@ func (d *dialer) finish(result dialResult) bool {
 		result.err = dial.ErrSilent
 	}
 	d.b.book.noteDial(t.endpoint, result.err)
+	var obstacle string
+	if result.link != nil {
+		obstacle = result.link.hello.Load().GetObstacle()
+	}
+	d.b.book.noteObstacle(t.address, obstacle)
 	return true
 }
 

@@ -21,6 +21,11 @@ const TLS_ERROR_CODE = /^ERR_(SSL|TLS)_|^EPROTO$|^UNABLE_TO_|CERT/;
 const OTHER_CA =
   "this client's files are from another CA, or from a retired fleet key: " +
   'issue new ones with "lockd cert client"';
+/** In the issuer of a replica whose key no other process has. It only chooses a message. */
+const ALONE_MARK = 'lockd: Alone without a Key';
+const ALONE =
+  'the replica is Alone and has no Key, so it admits no other process: set Key in its ' +
+  'fleet.Config, and give this program files that lockd cert client issues from that key';
 const EXPIRED =
   "this client's certificate has expired, or is not valid yet by the node's clock: " +
   'issue a new one with "lockd cert client"';
@@ -130,7 +135,14 @@ class SocketConnection {
       socket.write(upgradeRequest(address.endpoint.address, this.#key, secrets.authToken));
     });
     socket.on('data', (/** @type {Buffer} */ chunk) => this.#read(chunk));
-    socket.on('error', error => this.#fail(failureOf(socket, error)));
+    let isAlone = false;
+    if (secrets.tls) {
+      // Node.js discards a certificate that it rejects, in its own listener for this event.
+      socket.prependOnceListener('secure', () => {
+        isAlone = claimsToBeAlone(/** @type {import('node:tls').TLSSocket} */ (socket));
+      });
+    }
+    socket.on('error', error => this.#fail(failureOf(socket, error, isAlone)));
     socket.on('close', () => this.#fail(CLOSED));
   }
 
@@ -215,17 +227,26 @@ function connect({ ip, endpoint: { host, port } }, secrets) {
   });
 }
 
+/** @param {import('node:tls').TLSSocket} socket */
+function claimsToBeAlone(socket) {
+  return socket.getPeerCertificate()?.issuer?.OU === ALONE_MARK;
+}
+
 /**
  * Classifies a socket's error. Its status is `retry` unless another attempt would fail too.
  * @param {import('node:net').Socket} socket
  * @param {NodeJS.ErrnoException} cause
+ * @param {boolean} isAlone Whether the node's certificate has that mark.
  * @returns {Result}
  */
-function failureOf(socket, cause) {
+function failureOf(socket, cause, isAlone) {
   const isUnverified = 'authorizationError' in socket && Boolean(socket.authorizationError);
   const isTlsFailure = isUnverified || TLS_ERROR_CODE.test(cause.code ?? '');
   if (!isTlsFailure) {
     return networkFailure(cause);
+  }
+  if (isAlone) {
+    return { status: 'tls', error: ALONE, cause };
   }
   const remedy = TLS_REMEDIES.find(([code]) => code.test(cause.code ?? ''))?.[1];
   return { status: 'tls', error: remedy ? `${cause.code}: ${remedy}` : messageOf(cause), cause };

@@ -116,6 +116,21 @@ test('a fleet key alone names the command that issues files', t => {
   }
 });
 
+test('a replica that is Alone without a Key says what to set', async t => {
+  const alone = freeAddress();
+  // The replica draws a key of this form.
+  writeFileSync(file('unshared.key'), `lockd: Alone without a Key${'x'.repeat(32)}`);
+  await startNodes([alone], '--fleet-key-file', file('unshared.key'));
+  for (const options of [{}, { ca, cert: file('app/cert.pem'), key: file('app/key.pem') }]) {
+    await assert.rejects(clientFor(t, alone, options).lock('a').acquire(), {
+      name: 'ForbiddenError',
+      message: /^(?!.*(another CA|LOCKD_CA)).*Alone and has no Key.*set Key/,
+    });
+  }
+  const distrustful = clientFor(t, address, { ca: file('other/ca.pem') });
+  await assert.rejects(distrustful.lock('a').acquire(), { message: /^(?!.*Alone).*another CA/ });
+});
+
 test('an auth token is not sent to another host without TLS', () => {
   for (const host of [
     '10.0.0.1',

@@ -6,13 +6,25 @@ import pathlib
 import re
 import shutil
 import ssl
+import sys
 import time
 import unittest
 from contextlib import closing
 from http.client import HTTPSConnection
 from unittest import mock
 
-from world import PATIENCE, ROOT, Case, command, directory, free_address, lockd, start_nodes, until
+from world import (
+    IS_CPYTHON,
+    PATIENCE,
+    ROOT,
+    Case,
+    command,
+    directory,
+    free_address,
+    lockd,
+    start_nodes,
+    until,
+)
 
 from lockd import _config_file
 from lockd._protocol import expiry
@@ -246,6 +258,20 @@ class SecurityTest(Case):
                     lockd.Client(free_address())
                 self.assertNotIn("SECRET", str(raised.exception))
                 self.client([self.node], ca=self.ca)  # with files, the key does not matter
+
+    def test_replica_without_a_key_says_what_to_set(self):
+        key, address = self.dir / "unshared.key", free_address()
+        key.write_text("lockd: Alone without a Key" + "x" * 32)  # as such a replica draws it
+        start_nodes([address], "--fleet-key-file", key)
+        files = {"cert": self.dir / "app/cert.pem", "key": self.dir / "app/key.pem"}
+        for credentials in {}, {"ca": self.ca, **files}:
+            with self.assertRaisesRegex(lockd.Forbidden, "Alone and has no Key.*set Key") as raised:
+                self.client([address], **credentials).lock("a").acquire()
+            if IS_CPYTHON and sys.version_info >= (3, 10):  # others cannot read the certificate
+                self.assertNotRegex(str(raised.exception), "another CA|LOCKD_CA")
+        if IS_CPYTHON and sys.version_info >= (3, 10):
+            other = self.client([self.node], ca=self.dir / "other/ca.pem").lock("a")
+            self.assertRaisesRegex(lockd.Forbidden, "^(?!.*Alone).*another CA", other.acquire)
 
     def test_auth_token_needs_tls_off_loopback(self):
         lock = self.client(["192.0.2.1:7600"], auth_token_file=self.dir / "token").lock(self.name)

@@ -27,6 +27,11 @@ _EXPIRED = (
     "this client's certificate has expired, or is not valid yet by the node's clock: "
     'issue a new one with "lockd cert client"'
 )
+_ALONE_MARK = "lockd: Alone without a Key"  # in the issuer of a replica with an unshared key
+_ALONE = (
+    "the replica is Alone and has no Key, so it admits no other process: set Key in its "
+    "fleet.Config, and give this program files that lockd cert client issues from that key"
+)
 _UNKNOWN_ISSUER = (19, 20, 21)  # OpenSSL's codes for a chain without a trusted CA
 _REJECTIONS = {  # by OpenSSL's names for a node's alerts
     "TLSV1_ALERT_UNKNOWN_CA": _OTHER_CA,
@@ -64,6 +69,7 @@ class Connection:
         self.cluster = ""  # the ID of the node's cluster, if it has one yet
         self.fleet = ""  # the label of that cluster's fleet, unless it has fixed members
         self.role = Role.FOLLOWER
+        self.obstacle = ""  # why nothing is granted through the node, in its own words
         self.members: Sequence[str] = ()  # of that cluster, each as HOST:PORT
         self.is_upgraded = False  # from HTTP
         self.is_unverified = False  # until it responds to a request
@@ -151,13 +157,31 @@ class TLSConnection(Connection):
                     self._tls.do_handshake()
                 return
             except ssl.SSLCertVerificationError as error:
-                advice = f": {_OTHER_CA}" if error.verify_code in _UNKNOWN_ISSUER else ""
-                reason = f"its certificate is not trusted: {error.verify_message}{advice}"
-                raise Forbidden(reason) from None
+                raise Forbidden(self._explain(error)) from None
             except self._needs_input:
                 self.unsent += self._outgoing.read()
             yield
             self._incoming.write(super().read())
+
+    def _explain(self, error: ssl.SSLCertVerificationError) -> str:
+        reason = f"its certificate is not trusted: {error.verify_message}"
+        if error.verify_code not in _UNKNOWN_ISSUER:
+            return reason
+        issuer = self._claimed_issuer()
+        if issuer is None:
+            return f"{reason}: {_OTHER_CA}. Or {_ALONE}"
+        return _ALONE if _ALONE_MARK in issuer else f"{reason}: {_OTHER_CA}"
+
+    def _claimed_issuer(self) -> list[str] | None:
+        """Returns the parts of a rejected certificate's issuer, which only choose a message.
+
+        The method is public from Python 3.13, and missing in 3.9. Then the result is None.
+        """
+        try:
+            certificate = self._tls._sslobj.get_unverified_chain()[0]  # type: ignore[attr-defined]
+            return [value for part in certificate.get_info()["issuer"] for _, value in part]
+        except (AttributeError, LookupError, TypeError, ValueError):
+            return None
 
     def write(self, data: bytes | bytearray) -> None:
         self._tls.write(data)
