@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,6 +39,7 @@ func (n *Node) watchReplication(ctx context.Context, current *leader.Leader) {
 	connected := n.now() + connectTimeouts*n.cfg.HeartbeatTimeout
 	watch := n.raftTransport.WatchStalls()
 	watch.ReachedByOthers = n.reachedByOthers
+	watch.Alive = func(id raft.ServerID) bool { return slices.Contains(n.server.Alive(), member.ParseRef(string(id)).ID) }
 	watch.Forwarded = func(id raft.ServerID) time.Duration {
 		return max(n.server.LastContact(member.ParseRef(string(id))), min(n.now(), connected))
 	}

@@ -37,13 +37,15 @@ type StallWatch struct {
 	Forwarded func(raft.ServerID) time.Duration
 	// ReachedByOthers reports whether another voter is in contact with a voter.
 	ReachedByOthers func(raft.ServerID) bool
+	// Alive reports whether a member's own stream to this leader works.
+	Alive func(raft.ServerID) bool
 
 	t      *Transport
 	voters map[raft.ServerID]voterWait  // those that could serve another leader
 	behind map[raft.ServerID]memberWait // the members that lack entries
 }
 
-// A memberWait is how long a member that lacks entries has made no progress.
+// A memberWait is how long a member that lacks entries has been running without progress.
 type memberWait struct {
 	steps  uint64 // followerState.steps
 	lasted time.Duration
@@ -104,7 +106,7 @@ func (w *StallWatch) update(members raft.Configuration, interval time.Duration) 
 	pending := last > l.CommitIndex()
 	for _, s := range members.Servers {
 		c := l.follower(s.ID)
-		absent := time.Since(c.contact) > l.HeartbeatTimeout
+		absent := l.isAbsent(&c)
 		if s.Suffrage != raft.Voter || s.ID == l.Self.Server() || c.full || absent && !w.ReachedByOthers(s.ID) {
 			continue
 		}
@@ -121,7 +123,13 @@ func (w *StallWatch) update(members raft.Configuration, interval time.Duration) 
 	}
 }
 
+// isAbsent reports whether a member has stopped responding to heartbeats.
+func (l *streamLayer) isAbsent(c *followerState) bool {
+	return time.Since(c.contact) > l.HeartbeatTimeout
+}
+
 // updateBehind is update for the members that lack entries, whether or not a commit needs them.
+// The time for which a member was down says nothing about the way to it, so its wait starts over.
 func (w *StallWatch) updateBehind(members raft.Configuration, interval time.Duration) {
 	l, before := w.t.layer, w.behind
 	w.behind = make(map[raft.ServerID]memberWait)
@@ -132,6 +140,9 @@ func (w *StallWatch) updateBehind(members raft.Configuration, interval time.Dura
 	for _, s := range members.Servers {
 		c := l.follower(s.ID)
 		if s.ID == l.Self.Server() || w.t.Stored(s.ID) >= last || c.matched == last { // as after a snapshot
+			continue
+		}
+		if l.isAbsent(&c) && !w.Alive(s.ID) {
 			continue
 		}
 		now := memberWait{steps: c.steps}

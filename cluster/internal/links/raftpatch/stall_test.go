@@ -53,6 +53,7 @@ func TestWhenALeaderShouldMakeWay(t *testing.T) {
 			a.layer.LastIndex = func() uint64 { return 10 }
 			watch := a.WatchStalls()
 			watch.Forwarded = func(raft.ServerID) time.Duration { return time.Since(a.layer.start) }
+			watch.Alive = func(raft.ServerID) bool { return false }
 			watch.ReachedByOthers = func(id raft.ServerID) bool {
 				return kinds[slices.Index(ids, member.ParseRef(string(id)).ID)-1] == "unlinked"
 			}
@@ -105,6 +106,7 @@ func TestStarvedMembers(t *testing.T) {
 		watch := a.WatchStalls()
 		watch.Forwarded = func(raft.ServerID) time.Duration { return 0 }
 		watch.ReachedByOthers = func(raft.ServerID) bool { return false }
+		watch.Alive = func(raft.ServerID) bool { return true }
 		stuck := testAddress("stuck").Server()
 		for range 3 {
 			a.layer.update(testAddress("complete").Server(), behaviors["complete"])
@@ -117,4 +119,30 @@ func TestStarvedMembers(t *testing.T) {
 		watch.Observe(time.Second)
 		assert.NotContains(t, watch.Starved(time.Second), stuck)
 	})
+}
+
+// A member that was down lacks entries too, but the network is not at fault.
+func TestStarvationBeginsWhenAMemberResponds(t *testing.T) {
+	for _, sign := range []string{"heartbeats", "its own stream"} {
+		synctest.Test(t, func(t *testing.T) {
+			a, b := newTransports(t, "a", "b")[0], testAddress("b").Server()
+			a.layer.LastIndex = func() uint64 { return 10 }
+			watch, isAlive := a.WatchStalls(), false
+			watch.Forwarded = func(raft.ServerID) time.Duration { return 0 }
+			watch.ReachedByOthers = func(raft.ServerID) bool { return false }
+			watch.Alive = func(raft.ServerID) bool { return isAlive }
+			for range 15 {
+				watch.Observe(time.Second)
+			}
+			assert.Empty(t, watch.Starved(time.Second), "while it is down")
+
+			if isAlive = sign != "heartbeats"; !isAlive {
+				a.layer.update(b, func(c *followerState) { c.contact = time.Now() })
+			}
+			for range 3 {
+				watch.Observe(time.Second)
+			}
+			assert.Equal(t, 2*time.Second, watch.Starved(time.Second)[b], "once %s show that it runs", sign)
+		})
+	}
 }
