@@ -147,6 +147,9 @@ type Expected string
 
 func (e Expected) Error() string { return string(e) }
 
+// ErrStreamEnded means that a stream to a peer has worked, and has since been closed.
+const ErrStreamEnded = Expected("the stream has ended")
+
 // expected reports whether an error occurs in normal operation.
 func expected(msg string, err error) bool {
 	switch {
@@ -164,7 +167,8 @@ func expected(msg string, err error) bool {
 		// The caller has closed its stream, as a leader does when it hands over.
 		return msg == "failed to decode incoming command" || msg == "failed to flush response"
 	}
-	return strings.Contains(err.Error(), net.ErrClosed.Error()) // the codec does not wrap errors
+	text := err.Error() // the codec does not wrap errors
+	return strings.Contains(text, net.ErrClosed.Error()) || strings.Contains(text, string(ErrStreamEnded))
 }
 
 // peerAndError extracts the peer's address and the error from a message's arguments.

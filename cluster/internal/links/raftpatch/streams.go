@@ -2,15 +2,18 @@ package raftpatch
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"net"
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
 )
@@ -69,6 +72,8 @@ type raftStream struct {
 	boot  api.Nonce // the peer's boot ID
 	layer *streamLayer
 
+	hasWorked atomic.Bool // this node has dialed it, and has read a response
+
 	// An accepted stream reads a request and writes its response in turn.
 	accepted     bool
 	inRequest    bool
@@ -86,9 +91,18 @@ func (s *raftStream) Write(b []byte) (written int, err error) {
 		n, err := s.Conn.Write(b[written:])
 		written += n
 		if n == 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
-			return written, err
+			return written, s.explain(err)
 		}
 	}
+}
+
+// explain marks the end of a stream that has worked. Its peer might only have restarted, even long
+// ago, because nothing reads a pooled stream. If the peer is down, the next dial fails.
+func (s *raftStream) explain(err error) error {
+	if err == nil || errors.Is(err, os.ErrDeadlineExceeded) || !s.hasWorked.Load() {
+		return err
+	}
+	return fmt.Errorf("%w: %w", hashilog.ErrStreamEnded, err)
 }
 
 func (s *raftStream) Read(b []byte) (int, error) {
@@ -96,12 +110,14 @@ func (s *raftStream) Read(b []byte) (int, error) {
 		n, err := s.Conn.Read(b)
 		if n > 0 && s.accepted {
 			s.received()
+		} else if n > 0 {
+			s.hasWorked.Store(true)
 		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) || !s.peerIsWorking() {
 			if err != nil {
 				s.layer.Lost(s.peer)
 			}
-			return n, err
+			return n, s.explain(err)
 		}
 		if err := s.Conn.SetReadDeadline(time.Now().Add(s.layer.Timeout)); err != nil {
 			return 0, err
