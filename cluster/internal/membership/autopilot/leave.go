@@ -119,6 +119,17 @@ func (s *State) Stop() {
 	clear(s.called)
 }
 
+// liveMembers returns where a replica that stops says so. Any of them might lead next, and would
+// take it for crashed. Only a leader knows which of them are alive.
+func (s *State) liveMembers() (addresses []string) {
+	for _, m := range s.members() {
+		if (m.Alive || !s.hasLeader()) && m.Ref != s.Self {
+			addresses = append(addresses, m.Address)
+		}
+	}
+	return addresses
+}
+
 // isExiting reports whether this replica has little time to hand over its vote.
 func (s *State) isExiting() bool { return s.leaving != staying || s.stopping }
 

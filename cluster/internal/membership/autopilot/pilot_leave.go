@@ -139,5 +139,17 @@ func (p *Pilot) Stop(ctx context.Context) {
 	p.Wake()
 	wait.Wake(p.wakeLead)
 	wait.For(ctx, p.released, min(timeLeft(ctx)/2, settleFor*p.options.Interval))
-	p.with((*State).Stopped)
+	var audience []string
+	p.with(func(s *State) {
+		s.Stopped()
+		audience = s.liveMembers()
+	})
+	p.announce(ctx, audience, p.options.Interval)
+}
+
+// AwaitsRestart is State.AwaitsRestart. It does not block.
+func (p *Pilot) AwaitsRestart(who member.Ref) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.AwaitsRestart(who)
 }

@@ -37,7 +37,8 @@ func (s *State) OwnProblems() (all []string) {
 // isLasting reports whether a replica's unsoundness is more than part of its joining or its stop.
 // met is when it and the leader first heard from each other.
 func (s *State) isLasting(r *ReplicaReport, met time.Duration) bool {
-	return r.Leaving == staying && !r.Stopping && !s.within(met, deadAfter)
+	restarted := !r.Reached && r.Uptime <= deadAfter*s.Interval // so the leader must reach it again
+	return r.Leaving == staying && !r.Stopping && !restarted && !s.within(met, deadAfter)
 }
 
 // fleetProblems returns the problems that the leader sees. It compares who reports with who is

@@ -59,3 +59,21 @@ func (s *State) isDead(m Replica) bool {
 	}
 	return m.Silent > patience*s.Interval
 }
+
+// restartFor is how long a deployment can take to restart a replica, in intervals.
+const restartFor = 60
+
+// AwaitsRestart reports whether a member's silence is no cause for a warning yet: its last word was
+// that it is stopping, or this replica has restarted too, and has not heard from it since.
+func (s *State) AwaitsRestart(who member.Ref) bool {
+	var last *contact
+	for _, c := range s.contacts { // a replica can have moved
+		if c.Ref == who && (last == nil || c.at > last.at) {
+			last = c
+		}
+	}
+	if last == nil {
+		return s.Resumed && s.within(0, restartFor)
+	}
+	return last.Stopping && s.within(last.at, restartFor)
+}

@@ -267,6 +267,11 @@ func (w *world) act(r *replica) {
 			w.send(r, address)
 		}
 	}
+	if r.stopping && r.leaving == staying && err == nil && d.released {
+		for _, address := range r.liveMembers() {
+			w.send(r, address)
+		}
+	}
 	switch {
 	case r.leaving != staying && err == nil && (stopped || d.released):
 		w.leave(r, nil)
