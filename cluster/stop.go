@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -113,16 +114,32 @@ func (n *Node) drain(ctx context.Context) {
 	defer stop()
 	n.stopping.Store(true)
 	if err := n.Transfer(ctx); err != nil {
-		n.cfg.Logger.Warn("leadership transfer failed; the other nodes must elect a leader", "error", err)
+		n.cfg.Logger.Log(ctx, n.internal().StopLevel(), "leadership transfer failed; the other nodes must elect a leader",
+			"error", err)
 	}
 	// A spare can send no command. Any that it accepted while it started was retried at a member.
 	if !n.spares.selfIsSpare() {
 		if pending := n.pending.Drain(ctx, errStopping, n.done); pending > 0 {
-			n.cfg.Logger.Warn("stopping with commands still pending", "commands", pending)
+			n.cfg.Logger.Log(ctx, n.internal().StopLevel(), "stopping with commands still pending", "commands", pending)
 		}
 	}
 	// The node may have been reelected meanwhile.
 	_ = n.Transfer(ctx)
+}
+
+// StopLevel implements serving.Node. When a whole fleet stops, its last voters have no quorum, and
+// know why.
+func (n internalNode) StopLevel() slog.Level {
+	voters, running := n.members.Voters(), 0
+	for _, v := range voters {
+		if v.ID == n.cfg.ID || !n.mode.dispensable(v.Ref) {
+			running++
+		}
+	}
+	if running < len(voters) && 2*running <= len(voters) {
+		return slog.LevelInfo
+	}
+	return slog.LevelWarn
 }
 
 // Abort stops the node immediately, even during a Close. To the other nodes, it has crashed: if it

@@ -8,6 +8,7 @@ package serving
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
@@ -43,6 +44,8 @@ type Node interface {
 	Leader() (id, address string)
 	LeaderChanges() <-chan struct{}
 	HandOver(context.Context) error
+	// StopLevel returns the level at which to log that a step of the stop has found no quorum.
+	StopLevel() slog.Level
 
 	// For diagnostics, notifications and the mirror.
 	Follow(after api.Index) (*feed.Follower, error)
