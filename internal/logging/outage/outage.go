@@ -5,6 +5,7 @@ package outage
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -39,8 +40,15 @@ type Reporter struct {
 type subscription struct {
 	queued   *slog.Logger
 	users    int
-	reported time.Time // when the current outage was last logged; zero if it has not been
+	reported time.Time  // when the current outage was last logged; zero if it has not been
+	level    slog.Level // of that line
 }
+
+// Starting is the diagnosis of a service that has yet to become available, and is not overdue. It
+// is logged at level Info.
+type Starting struct{ Cause error }
+
+func (s Starting) Error() string { return s.Cause.Error() }
 
 // Subscribe logs outages to l, which may block, until stop is called. stop must be called once, and
 // waits at most a second for the last line.
@@ -120,12 +128,16 @@ func (r *Reporter) Run(ctx context.Context, diagnose func() error) {
 func (r *Reporter) name() string { return cmp.Or(r.Service, "lockd") }
 
 func (r *Reporter) report(why error, now time.Time) {
+	level, message := slog.LevelWarn, " is unavailable; retrying"
+	if _, is := errors.AsType[Starting](why); is {
+		level, message = slog.LevelInfo, " is starting"
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, s := range r.logs {
-		if s.reported.IsZero() || now.Sub(s.reported) >= repeatAfter {
-			s.reported = now
-			s.queued.Warn(r.name()+" is unavailable; retrying", "cause", why.Error())
+		if s.reported.IsZero() || now.Sub(s.reported) >= repeatAfter || level > s.level {
+			s.reported, s.level = now, level
+			s.queued.Log(context.Background(), level, r.name()+message, "cause", why.Error())
 		}
 	}
 }

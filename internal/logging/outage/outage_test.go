@@ -51,3 +51,27 @@ func TestReporter(t *testing.T) {
 		after("without subscribers", true, time.Hour, 3, 1)
 	})
 }
+
+func TestStartWarnsOnceItIsOverdue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r Reporter
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		log, due := new(kit.LogBuffer), time.Now().Add(10*time.Second)
+		defer r.Subscribe(slog.New(slog.NewTextHandler(log, nil)))()
+		go r.Run(ctx, func() error {
+			why := errors.New("alone")
+			if time.Now().Before(due) {
+				return Starting{why}
+			}
+			return why
+		})
+		for _, want := range []string{`INFO msg="lockd is starting"`, `WARN msg="lockd is unavailable; retrying"`} {
+			time.Sleep(8 * time.Second)
+			synctest.Wait()
+			if text := log.Take(); strings.Count(text, "\n") != 1 || !strings.Contains(text, want+" cause=alone") {
+				t.Errorf("got %q; want one line with %s", text, want)
+			}
+		}
+	})
+}
