@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -70,12 +71,14 @@ func (m *Manager) RejectDuplicate() error {
 // they refuse this node, and it stops.
 func (m *Manager) reportMove(ctx context.Context, current *leader.Leader, at member.ServerAddress) {
 	why := fmt.Sprintf("is a member of its cluster at %s, and has moved to %s", at.Address, m.Address)
+	level := slog.LevelInfo // a fleet's pod moves at every restart
 	if !m.Moved {
+		level = slog.LevelWarn
 		why = fmt.Sprintf("is a member of its cluster at %s, but advertises %s: if it has moved and the old process has "+
 			"stopped, start it with --moved", at.Address, m.Address)
 	}
 	if before := m.mismatch.Swap(&why); before == nil {
-		m.Logger.Warn("this node's address differs from the cluster configuration", "status", why)
+		m.Logger.Log(ctx, level, "this node's address differs from the cluster configuration", "status", why)
 	}
 	if current.ID == "" {
 		return

@@ -131,8 +131,8 @@ func TestNodeRemovesItself(t *testing.T) {
 	}
 }
 
-// A member that has moved warns once. It announces its address to the leader, and asks for a move
-// only with the operator's confirmation.
+// A member that has moved logs that once. It announces its address to the leader, and asks for a
+// move only with the operator's confirmation.
 func TestReportMove(t *testing.T) {
 	m := newTestManager(t, "A C")
 	var log strings.Builder
@@ -156,7 +156,22 @@ func TestReportMove(t *testing.T) {
 		}
 	}
 	if strings.Count(log.String(), "\n") != 1 {
-		t.Errorf("got %v; want one warning", log.String())
+		t.Errorf("got %v; want one line", log.String())
+	}
+}
+
+// A fleet confirms every address, and its pods have a new one after each restart.
+func TestOnlyAnUnconfirmedMoveIsAWarning(t *testing.T) {
+	for moved, want := range map[bool]string{true: "level=INFO", false: "level=WARN"} {
+		m := newTestManager(t, "A C")
+		var log strings.Builder
+		m.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		at, _ := m.Member("c")
+		m.Address, m.Moved = "moved:1", moved
+		m.reportMove(t.Context(), m.follow(""), at.ServerAddress)
+		if !strings.Contains(log.String(), want) {
+			t.Errorf("moved=%t: got %s; want %s", moved, &log, want)
+		}
 	}
 }
 

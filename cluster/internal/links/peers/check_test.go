@@ -80,6 +80,23 @@ func TestCheckMove(t *testing.T) {
 	}
 }
 
+// A pod has a new address after each restart. Its streams arrive together, and each is checked.
+func TestMoveIsLoggedOnceAsInfo(t *testing.T) {
+	known := newMemberList(t)
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	old := member.ServerAddress{Ref: b.serverAddress().Ref, Address: porttest.Address(t)}
+	said := b.SelfReport()
+	said.Moved = true
+	committed := member.ServerAddress{Ref: old.Ref, Move: 1, Address: b.Address}
+	for _, atEnd := range []member.ServerAddress{old, old, committed} {
+		known.set(atEnd)
+		a.Locate("b") // forgets a move that has been committed
+		require.Zero(t, a.checkMove(t.Context(), old, said))
+	}
+	require.Regexp(t, `^\S+ level=INFO msg="a member has moved".*\n$`, a.log.String())
+}
+
 // b's DNS name resolves to another process, which runs on a copy of its disk. The original might
 // still be running, so its streams are closed.
 //

@@ -165,6 +165,8 @@ func (p *Peers) checkMove(ctx context.Context, at member.ServerAddress, announce
 		Ref: at.Ref, Move: max(at.Move, committed.Move+1, announced.Move), Address: announced.Address,
 	}
 	p.mu.Lock()
+	// Each of the member's streams is checked, and the checks can overlap.
+	isNew := p.moves[announced.ID].to.Address != to.Address && committed.Address != to.Address
 	p.moves[announced.ID] = move{from: committed.Address, to: to}
 	for cancel, address := range p.dials {
 		if address == at.Address {
@@ -172,7 +174,9 @@ func (p *Peers) checkMove(ctx context.Context, at member.ServerAddress, announce
 		}
 	}
 	p.mu.Unlock()
-	p.Logger.Warn("a member has moved", "member", announced.ID, "from", at.Address, "to", announced.Address)
+	if isNew {
+		p.Logger.Info("a member has moved", "member", announced.ID, "from", at.Address, "to", announced.Address)
+	}
 	p.rememberPeer(announced)
 	p.closeOthers(announced)
 	return Refusal{}
