@@ -74,7 +74,7 @@ func (j *Job) Tick(ctx context.Context, f func(ctx context.Context, token Token)
 // CatchUp is Tick for the program's start, to make up for a run that a deployment has stopped. If
 // the slot is running elsewhere under an exclusive lock, it waits, and takes over unless that run
 // succeeds. It runs no slot from before the job had its schedule, because a release without lockd
-// might have run that, and logs a warning instead. If the fleet restarts as a new cluster
+// might have run that, and logs that at level Info. If the fleet restarts as a new cluster
 // meanwhile, the error is ErrNotRun. Without a schedule, it is ErrInvalid.
 func (j *Job) CatchUp(ctx context.Context, f func(ctx context.Context, token Token) error) (ran bool, err error) {
 	t := j.tick(ctx, StartOptions{CatchUp: true}, f)
@@ -94,8 +94,8 @@ func (j *Job) tick(ctx context.Context, o StartOptions, f func(context.Context, 
 		if refusal, is := errors.AsType[*backend.TickError](err); is {
 			t.TickResult = refusal.Result()
 		}
-		if o.CatchUp && t.Verdict == api.TickPredates { // the service might have lost its history
-			j.locks.engine.AlertLog().Warn("lockd: skipping a slot that began before the service knew the job",
+		if o.CatchUp && t.Verdict == api.TickPredates { // as at every new job's first start
+			j.locks.engine.AlertLog().Info("lockd: skipping a slot that began before the service knew the job",
 				"job", j.name)
 		}
 		if !errors.Is(err, backend.ErrNotDue) {

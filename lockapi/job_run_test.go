@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -34,7 +35,7 @@ type runner struct {
 
 func (w *world) runner() *runner {
 	r := &runner{result: make(chan error, 1)}
-	log := slog.New(slog.NewTextHandler(&r.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	log := slog.New(slog.NewTextHandler(&r.log, nil))
 	r.client, r.line = w.Client(lockapi.Options{Logger: log})
 	return r
 }
@@ -77,7 +78,9 @@ func TestRunRunsEachSlotOnceAndOnTime(t *testing.T) {
 		time.Sleep(238*time.Second + time.Millisecond)
 		assert.ElementsMatch(t, []string{"01:00", "02:00", "03:00"}, append(a.started(), b.started()...))
 		for _, r := range []*runner{a, b} {
-			assert.Regexp(t, `^.*skipping a slot that began before the service knew the job.*\n$`, r.log.String())
+			assert.Regexp(t, `INFO .*skipping a slot that began before the service knew the job`, r.log.String())
+			assert.Equal(t, 1, strings.Count(r.log.String(), "skipping a slot"))
+			assert.NotRegexp(t, `level=(WARN|ERROR)`, r.log.String())
 		}
 	})
 }

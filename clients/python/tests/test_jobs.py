@@ -332,9 +332,9 @@ class NodeTest(Contract, Case):
 
     def test_catch_up_runs_no_slot_from_before_the_job(self):
         job = self.job()(work)
-        with self.assertLogs("lockd", "WARNING") as logs:
+        with self.assertLogs("lockd", "INFO") as logs:
             self.assertEqual([job.catch_up(), job.catch_up(), job()], [None, None, "worked"])
-        self.assertIn("catch_up skips the slot", "".join(logs.output))
+        self.assertRegex("\n".join(logs.output), "INFO:.*catch_up skips the slot")
 
     def test_tick_that_ends_in_a_later_slot_warns(self):
         job = self.job()(work)

@@ -96,7 +96,7 @@ class Attempt:
                     f"whether its slot {slot} has succeeded. To run it, call the function's force()"
                 )
             if result["tick"]["verdict"] == "predates" and self._job.catch_up:
-                logger.warning(_SKIPS_EARLIER_SLOT, name, slot)
+                logger.info(_SKIPS_EARLIER_SLOT, name, slot)
             logger.debug("job %r is not due for %s: %s", name, slot, result["tick"]["verdict"])
             return None
         if claim.grant is None:
