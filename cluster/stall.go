@@ -39,7 +39,9 @@ func (n *Node) watchReplication(ctx context.Context, current *leader.Leader) {
 	connected := n.now() + connectTimeouts*n.cfg.HeartbeatTimeout
 	watch := n.raftTransport.WatchStalls()
 	watch.ReachedByOthers = n.reachedByOthers
-	watch.Alive = func(id raft.ServerID) bool { return slices.Contains(n.server.Alive(), member.ParseRef(string(id)).ID) }
+	watch.Alive = func(id raft.ServerID) bool {
+		return slices.Contains(n.server.Alive(), member.ParseRef(string(id)).ID)
+	}
 	watch.Forwarded = func(id raft.ServerID) time.Duration {
 		return max(n.server.LastContact(member.ParseRef(string(id))), min(n.now(), connected))
 	}

@@ -114,8 +114,8 @@ func (n *Node) drain(ctx context.Context) {
 	defer stop()
 	n.stopping.Store(true)
 	if err := n.Transfer(ctx); err != nil {
-		n.cfg.Logger.Log(ctx, n.internal().StopLevel(), "leadership transfer failed; the other nodes must elect a leader",
-			"error", err)
+		level := n.internal().StopLevel()
+		n.cfg.Logger.Log(ctx, level, "leadership transfer failed; the other nodes must elect a leader", "error", err)
 	}
 	// A spare can send no command. Any that it accepted while it started was retried at a member.
 	if !n.spares.selfIsSpare() {

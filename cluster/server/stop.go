@@ -58,8 +58,8 @@ func (s *Server) stop(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		if err := s.node.Transfer(ctx); err != nil {
-			s.log.Log(ctx, s.node.Serving().StopLevel(), "cannot transfer leadership: the other nodes will elect a leader",
-				"error", err)
+			level := s.node.Serving().StopLevel()
+			s.log.Log(ctx, level, "cannot transfer leadership: the other nodes will elect a leader", "error", err)
 		}
 		err := s.stopProtocols(ctx)
 		_ = s.node.Close(ctx) // release returns the same error
