@@ -112,7 +112,7 @@ func selectCases(only *regexp.Regexp) []testCase {
 	all := slices.Concat(graceCases(), outageCases(), dialCases(), workCases(), nodeCases(), nameCases(), leaseCases(),
 		memberCases(), clockCases(), reconnectCases(), identityCases(), fleetCases(), holdCases(), jobCases(),
 		messageCases(), contractCases("contract-"), lockCases(), lifecycleCases(), backgroundCases(), loadCases(),
-		crowdCases(), ticketCases(), refusalCases())
+		crowdCases(), ticketCases(), refusalCases(), obstacleCases())
 	return slices.DeleteFunc(all, func(c testCase) bool { return only != nil && !only.MatchString(c.name) })
 }
 

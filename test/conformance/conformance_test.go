@@ -68,7 +68,7 @@ func run(t *testing.T, s Suite, bug, only string) []Result {
 		"trusts the handshake's cluster", "keeps spares", "keeps lost grants", "never resigns", "revives nothing",
 		"forgets to close", "skips unknown events", "skips unknown losses", "learns nothing",
 		"learns only at handshakes", "hides a spare", "settles an unknown detach", "only abandons a detach",
-		"forgets a success",
+		"forgets a success", "hides obstacles", "keeps obstacles", "hears only its cluster",
 	}, bug) {
 		s.patience = 3 * time.Second
 	}
@@ -222,6 +222,10 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"trusts any member", "^wrong-members$", "another cluster's node"},
 		{"ignores its restriction", "^endpoints-only$", "LOCKD_ENDPOINTS_ONLY was set"},
 		{"hides a spare", "^spare-only$", "mentions the spare"},
+		{"hides obstacles", "^obstacle(-replaced|-spare)?$", "an error that says"},
+		{"explains no resume", "^obstacle-resume$", "an error that says"},
+		{"keeps obstacles", "^obstacle$", "a node that has died"},
+		{"hears only its cluster", "^obstacle-(replaced|spare)$", "an error that says"},
 		{"takes the fastest cluster", "^first-cluster$", "responded first"},
 		{"trusts the handshake's cluster", "^restored-cluster$", "timed out"},
 		{"names the address as Host", "^name-failover$", "the Host"},

@@ -45,6 +45,8 @@ type ownNode struct {
 	overloaded      atomic.Bool // it refuses acquires
 	windDownAtGrant atomic.Bool // it winds down between each grant and its response
 
+	obstructed atomic.Pointer[admin.Status] // what it reports while it executes nothing, or nil
+
 	mu    sync.Mutex // guards the fields below
 	state *fsm.State
 	rate  float64     // of machine time, relative to real time
@@ -57,7 +59,7 @@ type ownNode struct {
 
 // serveOwnNode makes a new ownNode the trial's cluster.
 func (t *trial) serveOwnNode() {
-	t.node = t.serve(service.Options{})
+	t.node = t.serve(new(ownNode), service.Options{})
 	suite := *t.suite
 	suite.Cluster, suite.Operator, suite.Endpoints = t.node, t.node, []string{t.node.address}
 	t.suite = &suite
@@ -65,23 +67,23 @@ func (t *trial) serveOwnNode() {
 
 // serveCluster starts an ownNode that leads a cluster. fleet is its fleet's name, or noFleet.
 func (t *trial) serveCluster(id, fleet string) *ownNode {
+	n := &ownNode{cluster: id}
 	options := service.Options{Status: func(context.Context) (admin.Status, error) {
+		if now := n.obstructed.Load(); now != nil {
+			return *now, nil
+		}
 		return admin.Status{ClusterID: id, Node: id, Leader: id}, nil
 	}}
 	if fleet != noFleet {
 		options.Fleet = service.FleetLabel(fleet)
 	}
-	n := t.serve(options)
-	n.cluster = id
-	return n
+	return t.serve(n, options)
 }
 
-// serve starts an ownNode, which runs until the trial has ended.
-func (t *trial) serve(options service.Options) *ownNode {
-	n := &ownNode{
-		Backend: mem.New(), state: fsm.New(), rate: 1, base: api.Instant(time.Hour), since: time.Now(),
-		readers: map[chan api.Outcome]api.SessionID{},
-	}
+// serve starts a new ownNode, which runs until the trial has ended.
+func (t *trial) serve(n *ownNode, options service.Options) *ownNode {
+	n.Backend, n.state, n.readers = mem.New(), fsm.New(), map[chan api.Outcome]api.SessionID{}
+	n.rate, n.base, n.since = 1, api.Instant(time.Hour), time.Now()
 	options.Node = servingtest.FuncsOf(n)
 	svc, err := service.New(n, options)
 	t.must(err)
@@ -132,6 +134,9 @@ func (n *ownNode) timeAt(now time.Time) api.Instant {
 func (n *ownNode) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if c.Op == api.OpAcquire && n.overloaded.Load() {
 		return api.Result{}, &backend.OverloadError{What: fullQueue}
+	}
+	if !n.awaitUnobstructed(ctx) {
+		return api.Result{}, backend.ErrUnknown
 	}
 	response, err := n.apply(c)
 	switch {

@@ -31,6 +31,8 @@ type link struct {
 	served  time.Time // the last response of a node that can serve
 	trouble string    // the message of its errors
 
+	obstacles map[string]string // by address; its errors add them
+
 	known     map[string][]string // each endpoint's addresses
 	resolving map[string]bool
 	targets   map[string]*target // by address
@@ -53,6 +55,7 @@ type socket struct {
 	ws            *websocket.Conn // nil if the dial has failed
 	tcp           net.Conn
 	role, cluster string
+	obstacle      string
 	members       []string
 
 	opening          time.Time // when it sent open; zero after opened
@@ -163,8 +166,27 @@ func (c *socket) dial(ctx context.Context, bug string) (refused bool) {
 	ws.SetReadLimit(messageSizeMax)
 	c.ws = ws
 	c.role, c.cluster = response.Header.Get(roleHeader), response.Header.Get(clusterHeader)
+	c.obstacle = response.Header.Get("Lockd-Obstacle")
 	c.members = strings.FieldsFunc(response.Header.Get(membersHeader), func(r rune) bool { return r == ',' })
 	return false
+}
+
+// noteObstacle records what a node says. A failed dial says nothing.
+func (s *subject) noteObstacle(c *socket, obstacle string) {
+	switch {
+	case s.bug == "hides obstacles", s.bug == "keeps obstacles" && obstacle == "":
+	case s.bug == "hears only its cluster" && s.cluster != "" && c.cluster != s.cluster:
+	default:
+		s.obstacles[c.address] = obstacle
+	}
+}
+
+// explain returns the message of an acquire that has failed.
+func (s *subject) explain(h *hold) string {
+	if s.bug == "explains no resume" && h.Ticket != "" {
+		return ""
+	}
+	return strings.Join(append(slices.Sorted(maps.Values(s.obstacles)), s.trouble), " ")
 }
 
 // failAcquires ends the acquires that must not wait for a connection any longer.

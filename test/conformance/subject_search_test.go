@@ -210,6 +210,7 @@ func (s *subject) finishDial(c *socket, refused, timedOut bool) {
 	}
 	s.dials = slices.Delete(s.dials, i, i+1)
 	c.refused = refused
+	s.noteObstacle(c, c.obstacle)
 	if c.tcp != nil {
 		s.accepted = time.Now()
 	}

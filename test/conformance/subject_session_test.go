@@ -155,6 +155,8 @@ func (s *subject) receive(l line) {
 		if s.bug != "learns only at handshakes" {
 			s.learn(l.Cluster, l.Members)
 		}
+	case "obstacle":
+		s.noteObstacle(s.conn, l.Error)
 	case "role":
 		s.conn.role = l.Role
 	case "error":

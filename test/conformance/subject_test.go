@@ -78,7 +78,10 @@ func newSubject(bug string) *subject {
 	s := &subject{
 		bug: bug, out: json.NewEncoder(os.Stdout), holds: map[clientdriver.ID]*hold{},
 		stores: map[string][]clientdriver.Request{}, releasing: map[*hold]bool{},
-		link: link{known: map[string][]string{}, resolving: map[string]bool{}, targets: map[string]*target{}},
+		link: link{
+			known: map[string][]string{}, resolving: map[string]bool{}, targets: map[string]*target{},
+			obstacles: map[string]string{},
+		},
 	}
 	go func() {
 		for range time.Tick(10 * time.Millisecond) {
@@ -423,7 +426,7 @@ func (s *subject) fail(h *hold, code string) {
 	} else if h.result.Grant != "" {
 		s.send(fields{"op": "release", "grant": h.result.Grant, "void": s.bug != "voids nothing"}, nil)
 	}
-	s.respond(clientdriver.Response{ID: h.ID, Error: code, Message: s.trouble})
+	s.respond(clientdriver.Response{ID: h.ID, Error: code, Message: s.explain(h)})
 }
 
 // deadline returns when a grant ends. It never decreases.

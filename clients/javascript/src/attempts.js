@@ -25,6 +25,11 @@ class Attempts {
   failures = new Map();
 
   #cluster;
+  /**
+   * Why each node granted nothing, at the client's last contact with its address.
+   * @type {Map<string, string>}
+   */
+  #obstacles = new Map();
   /** @type {Map<string, { since: number, factor: number, jitter: number, isRefusal: boolean }>} */
   #pauses = new Map();
   #repeatPause = REPEAT_PAUSE.min;
@@ -107,18 +112,31 @@ class Attempts {
     }
   }
 
+  /**
+   * @param {Address} address
+   * @param {string | undefined} obstacle Missing if the node has named none, or was not reached.
+   */
+  recordObstacle({ label }, obstacle) {
+    if (obstacle) {
+      this.#obstacles.set(label, obstacle);
+    } else {
+      this.#obstacles.delete(label);
+    }
+  }
+
   /** Every response calls this, and clearing even an empty map allocates. */
   reset() {
     this.#repeatPause = REPEAT_PAUSE.min;
     this.resumeAll();
-    if (this.#pauses.size > 0 || this.failures.size > 0) {
+    if (this.#pauses.size > 0 || this.failures.size > 0 || this.#obstacles.size > 0) {
       this.#pauses.clear();
+      this.#obstacles.clear();
       this.failures.clear();
     }
   }
 
   /**
-   * Describes each address's latest failure.
+   * Describes each address's latest failure, and why its node grants nothing.
    * @param {Dial[]} pending A dial can outlast a call, and then has no failure yet.
    * @param {Dial} [current]
    * @returns {{ error: string, cause: unknown }}
@@ -126,7 +144,12 @@ class Attempts {
   describe(pending = [], current) {
     const latest = this.#latest();
     const describeOne = (/** @type {{ label: string, failure?: Result }} */ { label, failure }) => {
-      if (label === current?.address.label && current.rank === RANK.leaderless) {
+      const isCurrent = label === current?.address.label;
+      const obstacle = isCurrent ? current.greeting.obstacle : this.#obstacles.get(label);
+      if (obstacle) {
+        return `${label}: ${withObstacle(isCurrent ? undefined : failure, obstacle)}`;
+      }
+      if (isCurrent && current.rank === RANK.leaderless) {
         return `${label}: the node has no leader`;
       }
       const isPending = pending.some(({ address }) => address.label === label);
@@ -167,6 +190,19 @@ class Attempts {
       failure: unresolved ?? this.failures.get(label),
     }));
   }
+}
+
+/**
+ * An obstacle explains a missing response, and only adds to any other failure.
+ * @param {Result | undefined} failure
+ * @param {string} obstacle
+ */
+function withObstacle(failure, obstacle) {
+  const error = failure?.error?.trim();
+  if (!error || error === NO_RESPONSE.error) {
+    return obstacle;
+  }
+  return error.includes(obstacle) ? error : `${obstacle} (${error})`;
 }
 
 function newJitter() {

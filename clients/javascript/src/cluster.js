@@ -61,6 +61,7 @@ const { warn } = require('./runtime.js');
  * @property {string} [cluster] The ID of the node's cluster, if it has one.
  * @property {string} [fleet] The label of that cluster's fleet, unless it has fixed members.
  * @property {string} [role]
+ * @property {string} [obstacle] Why nothing is granted through the node, in its own words.
  * @property {string} [bridge] The proof that it is the client's own bridge.
  * @property {unknown} [members] That cluster's addresses, not yet validated.
  */

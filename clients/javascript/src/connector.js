@@ -175,7 +175,10 @@ class Connector {
    * @param {Dial | undefined} dial
    */
   use(dial) {
-    this.current?.end();
+    if (this.current) {
+      this.#search.attempts.recordObstacle(this.current.address, this.current.greeting.obstacle);
+      this.current.end();
+    }
     this.current = dial;
     this.isReady = false;
     if (dial) {
@@ -260,6 +263,9 @@ class Connector {
         return this.#onError(current, message);
       case 'role':
         return this.#changeRole(current, message.role);
+      case 'obstacle':
+        current.greeting.obstacle = message.error;
+        return;
       case 'members':
         Object.assign(current.greeting, { cluster: message.cluster, members: message.members });
         return this.#cluster.learn(current);

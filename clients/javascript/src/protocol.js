@@ -196,6 +196,7 @@
  *   | { event: 'behind' }
  *   | { event: 'members', cluster?: string, members: unknown }
  *   | { event: 'role', role: string }
+ *   | { event: 'obstacle', error?: string }
  *   | { event: 'ended', status: string, error: string }
  * )} Message
  */

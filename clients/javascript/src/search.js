@@ -242,6 +242,8 @@ class Search {
     dial.receive = message => {
       if (message.event === 'role') {
         dial.greeting.role = message.role; // the node will not repeat it
+      } else if (message.event === 'obstacle') {
+        dial.greeting.obstacle = message.error;
       } else if (message.event === 'error') {
         this.#onError(dial, message);
       }
@@ -251,10 +253,11 @@ class Search {
   }
 
   /** @param {Dial} dial */
-  #onProgress({ state, address }) {
+  #onProgress({ state, address, greeting }) {
     if (state === 'handshake') {
       this.attempts.connected(address);
     } else if (state === 'upgraded') {
+      this.attempts.recordObstacle(address, greeting.obstacle);
       this.#cluster.resetHandshakeTimeout(address);
       this.update();
     }
@@ -307,6 +310,7 @@ class Search {
    */
   #fail(dial, failure) {
     this.#cluster.fleet.record(dial);
+    this.attempts.recordObstacle(dial.address, dial.greeting.obstacle);
     if (this.#goal === 'node') {
       this.attempts.failures.set(dial.address.label, failure);
       if (lacksDescriptor(failure)) {

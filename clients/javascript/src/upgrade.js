@@ -73,6 +73,7 @@ function parseUpgradeResponse(input, key) {
       bridge: header(head, 'Lockd-Bridge'),
       role: header(head, 'Lockd-Role'),
       members: header(head, 'Lockd-Members')?.split(','),
+      obstacle: header(head, 'Lockd-Obstacle'),
     };
     return { greeting, rest };
   }
@@ -97,7 +98,7 @@ function acceptOf(key) {
  * @param {string} name
  */
 function header(head, name) {
-  return new RegExp(`^${name}:[ \\t]*(\\S+)`, 'im').exec(head)?.[1];
+  return new RegExp(`^${name}:[ \\t]*(\\S.*)`, 'im').exec(head)?.[1].trimEnd();
 }
 
 /**

@@ -47,7 +47,7 @@ class ScriptedCase(unittest.TestCase):
         return round((self.time + ahead) * 1000)
 
     def connect(self, address=ADDRESSES[0]):
-        self.engine._connector.connect(mock.Mock(address=address, role=Role.LEADER))
+        self.engine._connector.connect(mock.Mock(address=address, role=Role.LEADER, obstacle=""))
         self.session.connected(self.engine.cluster)
         return self.sent()
 

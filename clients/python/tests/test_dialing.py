@@ -56,6 +56,7 @@ class Network(Dialer):
         if sum(not other.close.called for other in self.dialed) >= self.descriptors:
             raise OSError(errno.EMFILE, "too many open files")
         connection = mock.Mock(address=address, credentials=credentials, started=now())
+        connection.obstacle = ""
         connection.receive.return_value = []
         connection.decoder.is_closed = False
         connection.socket.fileno.return_value = 8 if self.nodes[address.ip] is UNREACHABLE else 7

@@ -37,11 +37,11 @@ func (d *driver) acquire(r request) response {
 }
 
 func (d *driver) take(ctx context.Context, r request) (*lockapi.Grant, error) {
+	ctx, cancel := withWait(ctx, r)
+	defer cancel()
 	if r.Ticket != "" {
 		return d.client.ResumeFor(ctx, r.Ticket, millis(r.MaxHoldMillis))
 	}
-	ctx, cancel := withWait(ctx, r)
-	defer cancel()
 	if j := r.Job; j != nil {
 		spec := job.Spec{
 			Schedule: j.Schedule, TZ: j.TZ, Window: millis(j.WindowMillis), Attempts: int(j.Attempts),

@@ -8,11 +8,11 @@ from logging import WARNING
 from math import inf
 
 from .._native import now
-from ..errors import Error, Unavailable
+from ..errors import Error
 from .addresses import parse_members
 from .connection import Connection, Role
 from .credentials import CredentialCache
-from .dialer import Dialer
+from .dialer import Dialer, TimedOut
 from .expiry import CertificateWatch
 from .failover import SEARCH_PAUSE, Failover, random
 from .fleet import Membership
@@ -112,7 +112,7 @@ class Connector:
         elif due < silence_end and connection.role is Role.LEADERLESS:
             # An outage, but no reason to move to a node that has no leader either.
             self._reported_at = now()
-            self.failover.record_error(connection.address, Unavailable("the node has no leader"))
+            self.failover.record_error(connection.address, TimedOut("the node has no leader"))
             self.failover.report_outage()
         else:  # it stays in use until there is another, because the network might be slow
             self._timed_out_id = window.mark
@@ -170,7 +170,7 @@ class Connector:
         self._timed_from = now()  # opening has used one commit
 
     def record_response(self, request: Request, window: Window) -> None:
-        self.failover.record_response()
+        self.failover.record_response(self.connection)
         if self._timeouts and request.id == window.mark:  # or an older one is still slow
             took = now() - request.sent
             if took < self._lease_limit:  # otherwise every request would time out
@@ -192,6 +192,11 @@ class Connector:
             self.connection.cluster = cluster
             self.connection.members = parse_members(members)
             self.search.learn(self.connection)
+
+    def change_obstacle(self, obstacle: str) -> None:
+        if self.connection is not None:
+            self.connection.obstacle = obstacle
+            self.failover.record_obstacle(self.connection.address, obstacle)
 
     def rejection(self, *, has_connected: bool) -> Error | None:
         """Returns why no address will serve the client. A member that has accepted it might."""

@@ -225,6 +225,7 @@ def upgrade(
     connection.cluster = response.headers.get("lockd-cluster", "")
     connection.fleet = response.headers.get("lockd-fleet", "")
     connection.role = Role.parse(response.headers.get("lockd-role", ""))
+    connection.obstacle = response.headers.get("lockd-obstacle", "")
     connection.members = parse_members(response.headers.get("lockd-members", "").split(","))
     return response.headers
 

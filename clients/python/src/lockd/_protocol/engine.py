@@ -378,6 +378,8 @@ class Engine:
                 notify(self.cluster)
         elif event == "members":
             self._connector.change_members(message.get("cluster", ""), message.get("members"))
+        elif event == "obstacle":
+            self._connector.change_obstacle(message.get("error", ""))
         elif event == "role":
             self._connector.change_role(Role.parse(message["role"]))
         elif request is not None and status == "retry":

@@ -50,6 +50,7 @@ class Failover:
         self._refused_since = inf  # by every address
         self._warn_at = inf
         self._errors: dict[Address, Error] = {}  # since the last response
+        self._obstacles: dict[Address, str] = {}  # why each node grants nothing, in its own words
         self._failed: dict[Address, float] = {}  # each until a time
         self._paused: dict[Address, float] = {}  # likewise
         self._refusals: dict[Address, float] = {}  # likewise, but only during several handshakes
@@ -128,7 +129,18 @@ class Failover:
             count = self._timeout_counts.get(address, 0)
             self._timeout_counts[address] = min(count + 1, _GROWTH_STEPS_MAX)
 
-    def record_response(self) -> None:
+    def record_obstacle(self, address: Address, obstacle: str) -> None:
+        """`obstacle` is empty if the node has named none, or was not reached."""
+        if obstacle:
+            self._obstacles[address] = obstacle
+        else:
+            self._obstacles.pop(address, None)
+
+    def record_response(self, connection: Connection | None) -> None:
+        if self._obstacles:  # only the connection's node will report the end of its obstacle
+            self._obstacles = {}
+            if connection is not None:
+                self.record_obstacle(connection.address, connection.obstacle)
         if self._in_outage or self._errors:
             self._in_outage = False
             self._errors = {}
@@ -182,10 +194,13 @@ class Failover:
         return public_class(self.describe())
 
     def describe(self) -> str:
-        """Returns each address's last error. Any thread can call it."""
+        """Returns each address's last error and its node's obstacle. Any thread can call it."""
         if diagnosis := self.dialer.diagnosis:
             return f"{self.dialer.endpoints[0]}: {diagnosis}"
-        latest = self._errors.copy().items()
+        by_address: dict[Address, Error | str] = {**self._errors.copy()}
+        for address, obstacle in self._obstacles.copy().items():
+            by_address[address] = _with_obstacle(by_address.get(address), obstacle)
+        latest = by_address.items()
         errors = [f"{address}: {error}" for address, error in latest if not address.is_learned]
         errors += [f"{name}: {error}" for name, error in self.directory.unresolved.items()]
         learned = sorted(f"{address}: {error}" for address, error in latest if address.is_learned)
@@ -193,6 +208,13 @@ class Failover:
         if self.dialer.is_default and any(isinstance(error, Refused) for _, error in latest):
             return f"{text} ({_NO_ENDPOINT})"
         return text or "no node responded in time"
+
+
+def _with_obstacle(error: Error | str | None, obstacle: str) -> str:
+    """An obstacle explains a missing response, and only adds to any other error."""
+    if error is None or isinstance(error, TimedOut):
+        return obstacle
+    return str(error) if obstacle in str(error) else f"{obstacle} ({error})"
 
 
 def _backoff(first: float, count: int, longest: float) -> float:

@@ -258,6 +258,7 @@ class Search:
 
     def _fail_dial(self, address: Address, error: Error, wake: Callable[[], None]) -> None:
         self.fleet.record(address, Membership(), self.cluster)
+        self._failover.record_obstacle(address, "")
         self._clusters.pop(address, None)  # it might return in its fleet's next cluster
         self._fail(address, error, wake)
 
@@ -276,6 +277,7 @@ class Search:
         address = connection.address
         has_failed = self._failover.has_failed(address)
         connection.is_unverified = has_failed or self._is_foreign(connection)
+        self._failover.record_obstacle(address, connection.obstacle)
         self._upgraded[address] = connection
         self._outcomes.add(address)
         if connection.cluster and not address.is_learned:
