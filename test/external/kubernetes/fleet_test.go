@@ -32,18 +32,13 @@ type step struct {
 	granting bool
 	// quiet means that nothing goes wrong, so no pod logs a warning or an error.
 	quiet bool
-	// warning is part of the only kind of warning that a quiet step can cause.
-	warning string
 	// newCluster means that the step can replace the cluster.
 	newCluster bool
 }
 
 func steps() []step {
 	return []step{
-		{
-			name: "first-rollout", do: (*trial).apply, graceful: true, quiet: true, newCluster: true,
-			warning: "found 1 of the 2 replicas", // the second pod starts once the first is available
-		},
+		{name: "first-rollout", do: (*trial).apply, graceful: true, quiet: true, newCluster: true},
 		{name: "restart", do: func(t *trial) { t.kubectl("rollout", "restart", deployment) }, graceful: true, quiet: true},
 		{name: "scale", do: func(t *trial) { t.scale(10, 1, 3) }, graceful: true, quiet: true},
 		{name: "three-to-one", do: func(t *trial) { t.scale(1, 3) }, graceful: true, quiet: true},
@@ -126,9 +121,7 @@ func (s *service) check(t *trial, step step, began time.Time) {
 		}
 	}
 	for _, l := range lines {
-		alerts := strings.HasPrefix(l.text, "WARN ") || strings.HasPrefix(l.text, "ERROR ")
-		expected := step.warning != "" && strings.Contains(l.text, step.warning)
-		if step.quiet && alerts && !expected && l.at.After(began) {
+		if step.quiet && l.isAlert() && l.at.After(began) {
 			t.Errorf("got %v; want no warning and no error", l)
 		}
 	}

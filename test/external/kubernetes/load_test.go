@@ -52,13 +52,17 @@ func (r *route) load(ctx context.Context, method, url string, period time.Durati
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	for wait.For(ctx, nil, period) {
-		requests.Go(func() {
-			_, err := request(method, url, 10*time.Second)
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			r.results = append(r.results, result{time.Now(), err})
-		})
+		requests.Go(func() { _ = r.send(method, url) }) // the result is recorded
 	}
+}
+
+// send sends one request, and records its result.
+func (r *route) send(method, url string) error {
+	_, err := request(method, url, 10*time.Second)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.results = append(r.results, result{time.Now(), err})
+	return err
 }
 
 // A summary describes a route's results in a period.

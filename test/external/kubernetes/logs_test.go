@@ -3,7 +3,7 @@
 package kubernetes
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -31,16 +31,32 @@ type containerLogs struct {
 	files map[string]*os.File // by path
 }
 
-func (c *containerLogs) collect(ctx context.Context) {
-	for wait.For(ctx, nil, 200*time.Millisecond) {
-		paths, _ := filepath.Glob("/var/log/pods/*/billing/*.log") // the pattern is valid
-		c.mu.Lock()
-		for _, path := range paths {
-			if c.files[path] == nil {
-				c.files[path], _ = os.Open(path) // fails if the pod has just been deleted
+// collectLogs follows the containers with these names until the test ends, and then saves the logs.
+func collectLogs(t *testing.T, containers ...string) *containerLogs {
+	c := &containerLogs{files: make(map[string]*os.File)}
+	var collecting sync.WaitGroup
+	collecting.Go(func() {
+		for wait.For(t.Context(), nil, 200*time.Millisecond) {
+			for _, container := range containers {
+				c.open(container)
 			}
 		}
-		c.mu.Unlock()
+	})
+	t.Cleanup(func() {
+		collecting.Wait()
+		c.save(t)
+	})
+	return c
+}
+
+func (c *containerLogs) open(container string) {
+	paths, _ := filepath.Glob("/var/log/pods/*/" + container + "/*.log") // the pattern is valid
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, path := range paths {
+		if c.files[path] == nil {
+			c.files[path], _ = os.Open(path) // fails if the pod has just been deleted
+		}
 	}
 }
 
@@ -55,25 +71,32 @@ func (l line) String() string {
 	return fmt.Sprintf("%s %s %s", l.at.Format("15:04:05.000000"), l.container, l.text)
 }
 
+// isAlert reports whether the line is a warning or an error, from Go or from Node.js.
+func (l line) isAlert() bool {
+	first, _, _ := strings.Cut(l.text, " ")
+	return first == "WARN" || first == "ERROR" || strings.HasPrefix(first, "(node:")
+}
+
 // read returns the lines of all containers so far, in the order of their times.
 func (c *containerLogs) read(t *testing.T) (lines []line) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	format := regexp.MustCompile(`(?m)^(\S+) stderr F (?:([\d/]{10} [\d:.]{15}) )?(.*)\n`)
+	format := regexp.MustCompile(`(?m)^(\S+) stderr F (?:([\d/]{10} [\d:.]{15}) |([\d-]{10}T[\d:.]{12}Z) )?(.*)\n`)
 	for path, file := range c.files {
 		if file == nil {
 			continue
 		}
 		text, err := io.ReadAll(io.NewSectionReader(file, 0, math.MaxInt64))
 		require.NoError(t, err)
-		container := strings.Split(path, "_")[1] + "/" + strings.TrimSuffix(filepath.Base(path), ".log")
+		pod := strings.Split(path, "_") // a StatefulSet uses a name again, so add a part of the UID
+		container := pod[1] + "." + pod[2][:4] + "/" + strings.TrimSuffix(filepath.Base(path), ".log")
 		for _, m := range format.FindAllStringSubmatch(string(text), -1) {
 			at, err := time.Parse("2006/01/02 15:04:05.000000", m[2])
-			if m[2] == "" { // such as a panic
-				at, err = time.Parse(time.RFC3339Nano, m[1])
+			if m[2] == "" { // from JavaScript, or without a time, such as a panic
+				at, err = time.Parse(time.RFC3339Nano, cmp.Or(m[3], m[1]))
 			}
 			require.NoError(t, err)
-			lines = append(lines, line{at, container, m[3]})
+			lines = append(lines, line{at, container, m[4]})
 		}
 	}
 	slices.SortStableFunc(lines, func(a, b line) int { return a.at.Compare(b.at) })
@@ -93,7 +116,7 @@ func (c *containerLogs) save(t *testing.T) {
 // holdsOf returns the periods in which the example was doing some work under a lock, in order. The
 // work of a container that has crashed lasted at least until its last line.
 func holdsOf(work string, lines []line) []overlap.Hold[line] {
-	format := regexp.MustCompile(`^INFO (stopped )?` + work + ` token=(\d+)$`)
+	format := regexp.MustCompile(`^INFO (stopped )?` + work + ` token=(\d+)(?: devices=\S+)?$`)
 	var holds []overlap.Hold[line]
 	working := make(map[string]map[uint64]int) // indexes into holds, by container and token
 	for _, l := range lines {
@@ -143,12 +166,17 @@ func TestViolations(t *testing.T) {
 		"a billing token=1;b billing token=2;a still alive":             "two holders",
 		"a billing token=2;a stopped billing token=2;b billing token=2": "the token did not rise",
 	} {
-		var lines []line
-		for i, event := range strings.Split(history, ";") {
-			lines = append(lines, line{time.Unix(int64(i), 0), event[:1], "INFO" + event[1:]})
-		}
-		if got, _, _ := strings.Cut(strings.Join(violations(holdsOf("billing", lines)), ""), ":"); got != want {
+		found := violations(holdsOf("billing", linesOf(history)))
+		if got, _, _ := strings.Cut(strings.Join(found, ""), ":"); got != want {
 			t.Errorf("%s: got %q; want %q", history, got, want)
 		}
 	}
+}
+
+// linesOf parses events with semicolons between them. Each begins with a letter for its container.
+func linesOf(history string) (lines []line) {
+	for i, event := range strings.Split(history, ";") {
+		lines = append(lines, line{time.Unix(int64(i), 0), event[:1], "INFO" + event[1:]})
+	}
+	return lines
 }

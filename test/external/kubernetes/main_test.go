@@ -1,8 +1,8 @@
 //go:build root && external && long
 
-// Package kubernetes runs the Helm chart, the plain manifests and examples/fleet on a real
-// Kubernetes of one node: a kubelet, containerd, kube-proxy and CoreDNS. The script node starts it,
-// and this test runs inside its namespaces. It needs cgroup v1.
+// Package kubernetes runs the Helm chart, the plain manifests, examples/fleet and examples/farm on
+// a real Kubernetes of one node: a kubelet, containerd, kube-proxy and CoreDNS. The script node
+// starts it, and this test runs inside its namespaces. It needs cgroup v1.
 //
 // -run TestFleet/scale selects a step, and -artifacts keeps the logs.
 // `test/external/kubernetes/node bash` opens a shell on such a node.

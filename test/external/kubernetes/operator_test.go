@@ -87,6 +87,7 @@ func (o *operator) provideVolumes() {
 	for range 12 {
 		dir, err := os.MkdirTemp("/var/lib", "volume")
 		require.NoError(o, err)
+		require.NoError(o, os.Mkdir(dir+"/lost+found", 0o700)) // as on a new ext4
 		objects = append(objects, fmt.Sprintf(volume, filepath.Base(dir), dir))
 	}
 	o.apply(objects...)

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -31,7 +30,7 @@ const (
 // A service is the example's Deployment, its clients and its logs.
 type service struct {
 	prices, invoices route
-	logs             containerLogs
+	logs             *containerLogs
 }
 
 // startService deploys the release without lockd, and sends requests until the test ends.
@@ -59,10 +58,9 @@ func startService(t *testing.T) *service {
 		return err == nil
 	})
 
-	s := &service{logs: containerLogs{files: make(map[string]*os.File)}}
+	s := &service{logs: collectLogs(t, "billing")}
 	ctx, cancel := context.WithCancel(t.Context())
 	var tasks sync.WaitGroup
-	tasks.Go(func() { s.logs.collect(ctx) })
 	tasks.Go(func() { s.prices.load(ctx, http.MethodGet, url+"/prices", 100*time.Millisecond) })
 	// Two clients want the same invoice at the same moments, so they contend for its lock.
 	for range 2 {
@@ -71,7 +69,6 @@ func startService(t *testing.T) *service {
 	t.Cleanup(func() {
 		cancel()
 		tasks.Wait()
-		s.logs.save(t)
 	})
 	return s
 }
@@ -164,6 +161,12 @@ func awaitNewPod(t *testing.T, old []string) {
 func settle(t *testing.T) (leader admin.Status) {
 	t.Helper()
 	kubectl(t, "rollout", "status", deployment, fmt.Sprint("--timeout=", stuckAfter))
+	return awaitGrants(t)
+}
+
+// awaitGrants is settle without the wait for a rollout.
+func awaitGrants(t *testing.T) (leader admin.Status) {
+	t.Helper()
 	await(t, func(pods []pod) error {
 		leader = admin.Status{}
 		for _, p := range pods {
