@@ -23,8 +23,8 @@ const FleetIssuer = "lockd fleet CA"
 // IsFromFleet reports whether c, which may be nil, claims that some fleet's CA issued it.
 func IsFromFleet(c *x509.Certificate) bool { return c != nil && c.Issuer.CommonName == FleetIssuer }
 
-// unsharedMark begins a key from NewUnsharedKey, and is the organizational unit of that key's CA. The
-// Python and JavaScript clients look for it too, so it must never change.
+// unsharedMark begins a key from NewUnsharedKey, and is the organizational unit of that key's CA.
+// The Python and JavaScript clients look for it too, so it must never change.
 const unsharedMark = "lockd: Alone without a Key"
 
 // AloneRemedy follows phrase.IsAlone.
@@ -38,8 +38,8 @@ const AloneRefusal = phrase.IsAlone + ": " + AloneRemedy
 // so, because a client that rejects one gets nothing else from the node.
 func NewUnsharedKey() []byte { return []byte(unsharedMark + rand.Text() + rand.Text()) }
 
-// IsFromUnsharedKey reports whether c, which may be nil, claims to come from a key of NewUnsharedKey.
-// Any certificate can claim that, so the result must only choose a message.
+// IsFromUnsharedKey reports whether c, which may be nil, claims to come from a key of
+// NewUnsharedKey. Any certificate can claim that, so the result must only choose a message.
 func IsFromUnsharedKey(c *x509.Certificate) bool {
 	return IsFromFleet(c) && slices.Contains(c.Issuer.OrganizationalUnit, unsharedMark)
 }
