@@ -90,9 +90,11 @@ func (s *subject) search() {
 	if len(all) == 0 || len(s.resolving) > 0 && s.bug == "waits for lookups" {
 		return
 	}
-	if s.rank(s.conn) == rankUnusable {
+	rank := s.rank(s.conn)
+	if rank == rankUnusable || s.conn.role == "leaderless" {
 		s.failAcquires(all)
-	} else if !s.searchPause.isOver() {
+	}
+	if rank != rankUnusable && !s.searchPause.isOver() {
 		return
 	}
 	if s.last != nil && s.bug == "forgets failures" {
