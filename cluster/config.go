@@ -83,9 +83,9 @@ type Config struct {
 	// shorten it, as to a millisecond. A member that restarts does not wait, and with AwaitBackup,
 	// the restore has its own wait.
 	//
-	// With Voters, it does not apply with BootstrapAlone, or if the nodes know that the previous
-	// cluster has left no holder behind. It is also the time in which to restore a backup. See
-	// Ephemeral too.
+	// With Voters, it does not apply to the first cluster of a directory with BootstrapAlone, or if
+	// the nodes know that the previous cluster has left no holder behind. It does apply with
+	// AwaitBackup. See Ephemeral too.
 	BootstrapWait time.Duration
 
 	// BootstrapAlone confirms that unreachable nodes in Join will not bootstrap this cluster, so
@@ -98,7 +98,7 @@ type Config struct {
 	// grants nothing until a backup is restored, because the lost cluster's
 	// clients may still be using their locks. Setting it on one bootstrap node is enough, but a
 	// node that has met the lost cluster takes part only if it is set there. It requires
-	// BootstrapExpect. A node that is already a member logs a warning.
+	// BootstrapExpect or Voters. A node that is already a member logs a warning.
 	AwaitBackup bool
 
 	// Voters, if not 0, makes the nodes manage their own membership, and is how many of them vote:
@@ -399,11 +399,10 @@ func (c *Config) conflicts() (wrong []FieldError) {
 		}
 	}
 	refuse(c.Voters == 0 && c.BootstrapAlone && c.BootstrapExpect != 1, "BootstrapAlone", "requires BootstrapExpect 1")
-	refuse(c.AwaitBackup && c.BootstrapExpect == 0, "AwaitBackup",
+	refuse(c.AwaitBackup && c.Voters == 0 && c.BootstrapExpect == 0, "AwaitBackup",
 		"has no effect on a node that does not bootstrap: set bootstrap-expect too")
 	refuse(c.Voters > 0 && c.BootstrapAlone && !c.isAlone(), "BootstrapAlone",
 		"cannot be used with Voters on a node that looks for others")
-	refuse(c.Voters > 0 && c.AwaitBackup, "AwaitBackup", "cannot be used with Voters")
 	refuse(c.Voters > 0 && c.LogStore == LogStoreBoltDB, "LogStore", "cannot be used with Voters")
 	refuse(c.Voters == 0 && c.StandbysMax != 0, "StandbysMax", "requires Voters")
 	refuse(c.Voters == 0 && c.LeaveOnClose, "LeaveOnClose", "requires Voters")

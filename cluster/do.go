@@ -59,7 +59,9 @@ func (n *Node) do(ctx context.Context, c api.Command) (api.Result, error) {
 }
 
 // needsLatestState reports whether this node must not judge c by a state that might be behind.
-func (n *Node) needsLatestState(c *api.Command) bool { return n.mayBeBehind(c) || n.mayForget(c) }
+func (n *Node) needsLatestState(c *api.Command) bool {
+	return n.mayBeBehind(c) || n.durability.needsState(c)
+}
 
 // commit runs one of this node's own commands, and returns its rejection as an error.
 func (n *Node) commit(ctx context.Context, c api.Command) error {
@@ -116,12 +118,12 @@ func (n *Node) submit(
 		respond(c.Key(), refusal, nil)
 		return pending.Ticket{}, nil
 	}
-	if refusal := n.checkKept(c); refusal.Status != 0 {
+	if refusal := n.durability.checkCommand(c); refusal.Status != 0 {
 		respond(c.Key(), refusal, nil)
 		return pending.Ticket{}, nil
 	}
 	backend.Admit(c, schedule.Evaluate, n.wallTime)
-	return n.pending.Submit(client, c, view, n.closeLostSlot(c, respond))
+	return n.pending.Submit(client, c, view, n.durability.closeLostSlot(c, respond))
 }
 
 var _ backend.Backend = internalNode{}

@@ -16,10 +16,12 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/gossip"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -44,6 +46,7 @@ func (m fixedMode) createParts() {
 	n.lifecycle = fixedLifecycle{n, g}
 	n.spares = noSpares{n}
 	n.suspension = noSuspension{}
+	n.durability = durable{}
 	n.reporter = fixedReporter{n, g}
 }
 
@@ -107,6 +110,15 @@ type noSuspension struct{}
 func (noSuspension) active() bool            { return false }
 func (noSuspension) reason() string          { return "" }
 func (noSuspension) quietFor() time.Duration { return 0 }
+
+// durable is for nodes that keep their data directories.
+type durable struct{}
+
+func (durable) forgets() string                                                 { return "" }
+func (durable) needsState(*api.Command) bool                                    { return false }
+func (durable) checkCommand(*api.Command) api.Result                            { return api.Result{} }
+func (durable) checkBackup(*fsm.State, admin.Restore) error                     { return nil }
+func (durable) closeLostSlot(_ *api.Command, respond pending.Func) pending.Func { return respond }
 
 type fixedReporter struct {
 	node   *Node

@@ -17,7 +17,6 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -48,9 +47,12 @@ func (m fleetMode) refused(why error) {
 	}
 }
 
-// dispensable is true of non-voters. A replica that leaves exits once it has no vote, which is
-// before the leader removes it.
-func (m fleetMode) dispensable(peer member.Ref) bool { return !m.node.table.IsVoter(peer) }
+// dispensable is true of non-voters, and of voters that are being restarted. A replica that leaves
+// exits once it has no vote, which is before the leader removes it.
+func (m fleetMode) dispensable(peer member.Ref) bool {
+	pilot := m.pilot.Load()
+	return !m.node.table.IsVoter(peer) || pilot != nil && pilot.AwaitsRestart(peer)
+}
 
 func (m fleetMode) createParts() {
 	n := m.node
@@ -64,6 +66,10 @@ func (m fleetMode) createParts() {
 	n.lifecycle = fleetLifecycle{n, pilot, m.removed}
 	n.spares = fleetSpares{n, pilot}
 	n.suspension = fleetSuspension{n, pilot}
+	n.durability = durable{}
+	if n.cfg.LeaveOnClose {
+		n.durability = forgetful{n, n.cfg.fleetSettings()}
+	}
 	n.reporter = fleetReporter{n, pilot, cmp.Or(n.cfg.Wiring.WasReady, new(atomic.Bool))}
 }
 
@@ -99,7 +105,7 @@ func (m fleetMode) newPilot() *autopilot.Pilot {
 			MinReplicas: minReplicas, MinIsDefault: isDefault,
 			Interval: n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),
 			Unconfirmed: n.dir.unconfirmed(), BootstrapWait: n.cfg.bootstrapWait(),
-			OwnTTL: max(n.cfg.Wiring.ClientTTL, backend.DefaultTTL),
+			AwaitBackup: n.cfg.AwaitBackup,
 		},
 		Node: piloted, Discover: discover, Locate: piloted.ownAddresses, Dial: n.peers.DialFleet,
 		Elapsed: n.unslewed, WallClock: n.peers.WallClock, Logger: n.cfg.Logger, Alarm: n.alarm, Warn: n.warn,
@@ -261,12 +267,7 @@ func (s fleetSuspension) reason() string {
 	return s.pilot.LeaderSuspended()
 }
 
-func (s fleetSuspension) quietFor() time.Duration {
-	if s.node.machine.Restored() { // the autopilot might not know yet
-		return s.pilot.QuietAfterRestore()
-	}
-	return s.pilot.QuietFor()
-}
+func (s fleetSuspension) quietFor() time.Duration { return s.pilot.QuietFor() }
 
 // A fleetReporter describes the node as the autopilot sees it.
 type fleetReporter struct {

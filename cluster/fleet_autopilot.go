@@ -27,7 +27,9 @@ func (n pilotedNode) Facts() autopilot.Facts {
 		CaughtUp: n.caughtUp.Load() != nil || n.hasRestoredPrevious(),
 		Founding: len(n.identity.Record().InitialMembers) > 0, Full: n.diskFull.Load(), InGrace: n.machine.InGracePeriod(),
 		Level: n.machine.Level(), LastToken: api.Token(n.machine.KeyspaceRevision()), WindsDown: n.machine.WindsDown(),
-		Restored: n.machine.Restored(),
+	}
+	if why := n.lacksBackup(); why != nil {
+		f.Restoring = why.Error()
 	}
 	f.LastTerm, f.LastIndex = n.lastTerm(), api.Index(n.lastIndex())
 	var ranks map[string]int
@@ -100,8 +102,8 @@ func (n pilotedNode) WindDown(ctx context.Context) (holding int, err error) {
 		more = r.Unfinished()
 	}
 	var kept api.Duration
-	if n.cfg.refusesLoss() { // an end without holders spares the next cluster its wait
-		kept = n.cfg.place(lasting.MinHold).Keeps
+	if n.durability.forgets() != "" { // an end without holders spares the next cluster its wait
+		kept = n.cfg.fleetSettings().Place(lasting.MinHold).Keeps
 	}
 	return n.machine.View().Holding(kept), nil
 }

@@ -47,7 +47,7 @@ const (
 //     cluster has accepted it, the node stops with ErrRetired, and SetDefaults then takes that one.
 //   - DataDir is in the system's temporary directory, and named after the user, the fleet's name,
 //     the port and any specific host in Listen. A process that restarts therefore finds its disk.
-//     For a node that is alone or listens on port 0, the name is random.
+//     For a node that listens on port 0, the name is random.
 //   - ID is the one in DataDir, or the host name with a random suffix.
 //
 // The node manages a default DataDir itself. At a new address, it resumes only once every address
@@ -103,7 +103,11 @@ func (c *Config) chooseDir(fleetName string) error {
 		host = ""
 	}
 	parts := []string{"lockd", strconv.Itoa(os.Getuid()), namePart(fleetName), namePart(host), plain(port)}
-	c.defaults.dirIsRandom = c.isAlone() || port == "0"
+	if c.isAlone() { // it could not use the log of a member that had this port
+		parts = append(parts, "alone")
+	}
+	//fault:lone-replica-forgets-its-workers c.Wiring.Private -> c.isAlone()
+	c.defaults.dirIsRandom = c.Wiring.Private || port == "0"
 	if c.defaults.dirIsRandom {
 		parts = append(parts, strings.ToLower(rand.Text()))
 	}

@@ -13,8 +13,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
 )
 
-// A fleet whose replicas leave when they close ends with the last of them. The next cluster knows
-// nothing, and only waits for BootstrapWait. So such a fleet refuses what must last longer.
+// A forgetful is the durability of a fleet whose replicas leave when they close. Its cluster ends
+// with the last of them. The next cluster knows nothing, and only waits for BootstrapWait. So such
+// a fleet refuses what must last longer.
 //
 // Each node goes by its own Config, since a fleet's replicas differ only during a deployment. What
 // another node has accepted then continues here.
@@ -26,84 +27,59 @@ import (
 //
 // Assumptions:
 //
-//   - Every client's command passes checkKept. Enforced by [Node.submit].
+//   - Every client's command passes checkCommand. Enforced by [Node.submit].
 //   - So does a backup. Enforced by [Node.receiveBackup]. A recovery brings nothing new.
 //   - A refusal hides no grant that another node has made for the same request. Enforced by
 //     [Node.needsLatestState] and [fsm.State.Continues], and for a copy that is still on its way by
 //     the clients, which abandon such an acquire.
 //   - A cluster that ends with such a hold makes the next one wait. Enforced by
 //     [pilotedNode.WindDown].
-//   - The next cluster waits as long. Left to the user: "Change the wait" in
+//   - A node that is alone, and so skips the wait, finds its log after a crash, unless no other
+//     process could reach it. Enforced by [Config.chooseDir].
+//   - The next cluster waits as long. Left to the user: "Allow longer TTLs and holds" in
 //     docs/reference/fleet.md.
+type forgetful struct {
+	node     *Node
+	settings lasting.Fleet
+}
 
-const forgetsAdvice = "this fleet loses its state when all its replicas stop: give them a DataDir (--data-dir) " +
-	"without LeaveOnClose, or accept the loss with Ephemeral (--ephemeral)"
-
-// canForget reports whether the cluster ends when all nodes with this Config have closed.
-func (c *Config) canForget() bool { return c.LeaveOnClose }
-
-// refusesLoss reports whether the node refuses what its cluster might forget.
-func (c *Config) refusesLoss() bool { return c.canForget() && !c.Ephemeral }
-
-// place describes what such a node accepts of a kind. A test that shortens BootstrapWait can still
-// use the default TTL.
-func (c *Config) place(of lasting.Kind) lasting.Place {
-	// A node that is alone skips the wait. Only its sessions end with its process.
-	if c.isAlone() && of != lasting.TTL {
-		return lasting.Place{Keeps: api.Duration(backend.DefaultTTL), Bound: "that a restart takes", Advice: forgetsAdvice}
-	}
-	return lasting.Place{
-		Keeps: api.Duration(max(c.BootstrapWait, backend.DefaultTTL)), Advice: forgetsAdvice,
-		Bound: "for which a new cluster waits (BootstrapWait, --bootstrap-wait)",
+func (c *Config) fleetSettings() lasting.Fleet {
+	return lasting.Fleet{
+		Leaves: c.LeaveOnClose, Ephemeral: c.Ephemeral, Alone: c.Voters > 0 && c.BootstrapAlone,
+		BootstrapWait: c.BootstrapWait,
 	}
 }
 
-// Forgets implements backend.Forgetter.
-func (n internalNode) Forgets() string {
-	if !n.cfg.refusesLoss() {
-		return ""
-	}
-	return forgetsAdvice
-}
+func (f forgetful) forgets() string { return f.settings.Forgets() }
 
-// mayForget reports whether checkKept or closeLostSlot will consult the state about c.
-func (n *Node) mayForget(c *api.Command) bool {
-	if !n.cfg.canForget() {
-		return false
-	}
+func (f forgetful) needsState(c *api.Command) bool {
 	claim := lasting.Of(c, nil)
-	return !n.cfg.Ephemeral && claim.Lasts > n.cfg.place(claim.Kind).Keeps || schedule.LimitsAttempts(c)
+	return claim.Lasts > f.settings.Place(claim.Kind).Keeps || schedule.LimitsAttempts(c)
 }
 
-// checkKept returns a refusal if a valid command begins something that the fleet might not keep.
-func (n *Node) checkKept(c *api.Command) (refusal api.Result) {
-	if !n.cfg.refusesLoss() {
-		return refusal
-	}
-	claim := lasting.Of(c, nil)
-	place := n.cfg.place(claim.Kind)
+func (f forgetful) checkCommand(c *api.Command) (refusal api.Result) {
+	machine, claim := f.node.machine, lasting.Of(c, nil)
+	place := f.settings.Place(claim.Kind)
 	if claim.Lasts > place.Keeps && c.Op == api.OpWrite {
-		claim = lasting.Of(c, func(key string) bool { return n.machine.KeyOutlasts(key, place.Keeps) })
+		claim = lasting.Of(c, func(key string) bool { return machine.KeyOutlasts(key, place.Keeps) })
 	}
 	why := place.Refusal(claim)
 	//fault:fleet-accepts-what-it-forgets false
-	if why != "" && !n.machine.Continues(c, place.Keeps) {
+	if why != "" && !machine.Continues(c, place.Keeps) {
 		refusal.Status = api.StatusLevel
 		refusal.SetAdvice(why)
 	}
 	return refusal
 }
 
-// checkBackupKept returns ErrRefused if a restore would bring something that the fleet might not
-// keep.
-func (n *Node) checkBackupKept(old *fsm.State, o admin.Restore) error {
+func (f forgetful) checkBackup(old *fsm.State, o admin.Restore) error {
 	//fault:restore-fills-a-forgetful-fleet true
-	if !n.cfg.refusesLoss() || o.Ephemeral {
+	if o.Ephemeral {
 		return nil
 	}
 	plan := backup.PlanOf(old, o)
 	for what, claim := range plan.Claims {
-		if why := n.cfg.place(claim.Kind).Refusal(claim); why != "" {
+		if why := f.settings.Refusal(claim); why != "" {
 			return fmt.Errorf("%w: nothing was restored, because of %s: %s. "+
 				"To accept it for this backup alone, pass --ephemeral to the restore", backend.ErrRefused, what, why)
 		}
@@ -111,13 +87,12 @@ func (n *Node) checkBackupKept(old *fsm.State, o admin.Restore) error {
 	return nil
 }
 
-// closeLostSlot is schedule.CloseLost for an admitted command. It returns the respond to use.
-// Config.Ephemeral does not turn it off, because the job has asked for its limit.
-func (n *Node) closeLostSlot(c *api.Command, respond pending.Func) pending.Func {
-	if !n.cfg.canForget() || !schedule.LimitsAttempts(c) {
+// closeLostSlot applies even with Config.Ephemeral, because the job has asked for its limit.
+func (f forgetful) closeLostSlot(c *api.Command, respond pending.Func) pending.Func {
+	if !schedule.LimitsAttempts(c) {
 		return respond
 	}
-	explain := schedule.CloseLost(c, historyStart(n.machine.View(), c.Clock))
+	explain := schedule.CloseLost(c, historyStart(f.node.machine.View(), c.Clock))
 	if explain == nil {
 		return respond
 	}

@@ -7,8 +7,10 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -27,6 +29,8 @@ import (
 //	suspension  never                                a leader grants nothing while another cluster
 //	                                                 of the fleet might
 //	reporter    ready means healthy                  a node stays ready, even without a quorum
+//	durability  the state outlasts all processes     the same with a DataDir. Otherwise a node
+//	                                                 refuses what the next cluster would not know
 //
 // A fleet's node can also choose its own ID, address and directory (fleet_defaults.go), and recover
 // a lost cluster's state from its own log (fleet_recover.go). Which settings each mode accepts is
@@ -92,6 +96,20 @@ type suspension interface {
 	reason() string
 	// quietFor returns how much longer an earlier cluster's leases can be valid.
 	quietFor() time.Duration
+}
+
+// A durability decides what the node accepts, given what its cluster can forget.
+type durability interface {
+	// forgets implements backend.Forgetter.
+	forgets() string
+	// needsState reports whether checkCommand or closeLostSlot will consult the state about c.
+	needsState(c *api.Command) bool
+	// checkCommand returns a refusal if a valid command begins something that might not be kept.
+	checkCommand(c *api.Command) api.Result
+	// checkBackup returns ErrRefused if a restore would bring something that might not be kept.
+	checkBackup(old *fsm.State, o admin.Restore) error
+	// closeLostSlot is schedule.CloseLost for an admitted command. It returns the respond to use.
+	closeLostSlot(c *api.Command, respond pending.Func) pending.Func
 }
 
 // A reporter describes the node to operators and clients.

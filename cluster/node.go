@@ -67,10 +67,11 @@ type Node struct {
 	prober        *probe.Prober
 	members       *membership.Manager
 	driver        *bootstrap.Driver
-	discovery     discovery // this and the next four depend on the mode; see membership.go
+	discovery     discovery // this and the next five depend on the mode; see membership.go
 	lifecycle     lifecycle
 	spares        spares
 	suspension    suspension
+	durability    durability
 	reporter      reporter
 	listener      net.Listener
 
@@ -201,19 +202,16 @@ func (n *Node) now() time.Duration { return time.Since(n.startedAt) }
 // shares its locks with no other node, so they survive only the end of a client, and a copy of its
 // process has locks of its own.
 func (n *Node) Capabilities() capability.Set {
-	alone := n.cfg.Voters > 0 && n.cfg.BootstrapAlone
-	survives := capability.SurvivesMinority
-	if alone {
-		survives = capability.SurvivesClient
-	}
-	return capability.Set{
+	return n.cfg.fleetSettings().Limit(capability.Set{
 		Backend: "cluster", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true,
 		MinHold: true, Deadlocks: true,
 		Conversions: true, Choice: true, Resizing: true, Values: true, Jobs: true, Events: true,
-		Recalls: true, Detach: true, Copies: !alone, Tokens: capability.TokensInSequence,
-		Survives: survives,
-	}
+		Recalls: true, Detach: true, Tokens: capability.TokensInSequence,
+	})
 }
+
+// Forgets implements backend.Forgetter.
+func (n internalNode) Forgets() string { return n.durability.forgets() }
 
 // alarm and warn log even if the node has no logger.
 func (n *Node) alarm(message string, args ...any) { n.mustLog(slog.LevelError, message, args) }

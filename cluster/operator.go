@@ -98,7 +98,7 @@ func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o adm
 		return admin.Restored{}, fmt.Errorf("%w: no node has a plausible clock, so tokens would repeat: "+
 			"set the clocks, or pass --min-token", backend.ErrRefused)
 	}
-	//fault:older-backup-ends-the-first-wait false
+	//fault:older-backup-shortens-the-wait false
 	if origin.BootstrapWaitMS == 0 && !o.NoBackup { // the lost fleet might have relied on as long a wait
 		origin.BootstrapWaitMS = n.bootstrapWaitMillis()
 	}
@@ -140,26 +140,25 @@ func (n *Node) receiveBackup(
 		return origin, nil, err
 	}
 	// A restore implies a lost cluster whose clients may still be running, even if its backup is
-	// slow to arrive or unreadable. A cluster that has been used refuses to stop. A fleet does
-	// not stop either: its operator has Config.BootstrapWait instead.
-	stopped := false
-	//fault:grants-while-reading-backup false
-	//fault:fleet-awaits-a-backup true
-	if n.cfg.Voters == 0 {
-		err = n.awaitBackup(ctx)
-		stopped = err == nil
-	}
+	// slow to arrive or unreadable. A cluster that has been used refuses to stop.
+	//fault:grants-while-reading-backup n.awaitBackup(ctx) -> backend.ErrRefused
+	err = n.awaitBackup(ctx)
+	stopped := err == nil
 	if err != nil && !errors.Is(err, backend.ErrRefused) {
 		return origin, nil, err
 	}
+	awaited := stopped && (record.AwaitBackup || before.Unrestored())
 	if o.NoBackup {
+		if awaited && !n.restoresKeptLog() {
+			return origin, fsm.NewAt(api.LevelFirst), n.takeCommonLevel(ctx)
+		}
 		return origin, fsm.NewAt(api.LevelFirst), nil
 	}
 	if origin, old, err = n.readBackup(from); err == nil {
-		err = n.checkBackupKept(old, o)
+		err = n.durability.checkBackup(old, o)
 	}
 	if err == nil && old.Level() > before.Level() {
-		err = n.takeLevel(ctx, old.Level(), stopped && (record.AwaitBackup || before.Unrestored()))
+		err = n.takeLevel(ctx, old.Level(), awaited)
 	}
 	if err != nil && stopped {
 		err = fmt.Errorf("%w. Now %w", err, errAwaitsBackup)
@@ -191,7 +190,7 @@ func (n *Node) awaitBackup(ctx context.Context) error {
 
 const useNewCluster = "A restore needs a new cluster: check the endpoints. To replace this one, save a backup of " +
 	"it, stop all nodes, empty their data directories, start them with --await-backup " +
-	"(a fleet: with a long --bootstrap-wait), and retry"
+	"(AwaitBackup in Go), and retry"
 
 // recoverPart retries one recovery command until it gets a response.
 func (n *Node) recoverPart(ctx context.Context, c api.Command) error {

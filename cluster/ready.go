@@ -229,7 +229,7 @@ func (n internalNode) Status(context.Context) (admin.Status, error) {
 	backup := n.lacksBackup()
 	if d != nil {
 		s.Waiting = mismatchPrefix + d.Why.Error()
-	} else if why == "" && backup != nil {
+	} else if backup != nil && (why == "" || facts.AwaitsBackup && current.ID != "") {
 		s.Waiting = backup.Error()
 	} else {
 		s.Waiting = cmp.Or(why, s.Condition.Disk, s.Condition.Certificate, s.Condition.Files)
@@ -245,6 +245,7 @@ func (n internalNode) Status(context.Context) (admin.Status, error) {
 	}
 	s.Discovered = slices.Compact(s.Discovered) // a node that was emptied again has two reports
 	n.reporter.addStatus(&s)
+	s.Obstacle = n.obstacle(s.Leader != "")
 	slices.SortFunc(s.Nodes, func(a, b admin.NodeStatus) int { return strings.Compare(a.ID, b.ID) })
 	return s, nil
 }

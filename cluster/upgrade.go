@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -98,26 +99,55 @@ func (n *Node) upgrade(ctx context.Context, spares []admin.NodeLevel) admin.Upgr
 }
 
 // takeLevel raises the cluster's feature level to a backup's, if the cluster has awaited one and
-// all its members support that level. Otherwise the error is ErrRefused. A fleet awaits no backup,
-// so there are no spares.
+// all its nodes support that level. Otherwise the error is ErrRefused.
 func (n *Node) takeLevel(ctx context.Context, level api.Level, awaited bool) error {
 	if !awaited {
 		return fmt.Errorf("%w: the backup is at feature level %d, and this cluster at level %d: run "+
 			"the version that saved it on all nodes, then lockd upgrade finalize, and retry",
 			backend.ErrRefused, level, n.machine.Level())
 	}
-	initial := n.identity.Record().InitialMembers // first, because one might be added during the poll
-	u := admin.Upgrade{Latest: level, Nodes: n.upgrade(ctx, nil).Nodes}
-	for _, m := range initial {
-		if !m.Added {
-			u.Nodes = append(u.Nodes, admin.NodeLevel{ID: m.ID, Latest: m.Level})
-		}
+	nodes, err := n.nodeLevels(ctx)
+	if err != nil {
+		return err
 	}
+	u := admin.Upgrade{Latest: level, Nodes: nodes}
 	if missing := u.Missing(); len(missing) > 0 {
 		return fmt.Errorf("%w: the backup is at feature level %d, but %s: run the version that saved it on all nodes, "+
 			"and retry", backend.ErrRefused, level, strings.Join(missing, "; "))
 	}
 	return n.raise(ctx, level)
+}
+
+// takeCommonLevel gives a cluster that has awaited a backup in vain the level of any new cluster.
+// If a node does not respond, the level stays, and an operator can finalize it later.
+func (n *Node) takeCommonLevel(ctx context.Context) error {
+	nodes, err := n.nodeLevels(ctx)
+	if err != nil {
+		return err
+	}
+	level := n.peers.MaxLevel
+	for _, other := range nodes {
+		level = min(level, other.Latest)
+	}
+	return n.raise(ctx, level)
+}
+
+// nodeLevels returns the levels that all nodes support, even the spares and those that a new
+// cluster has yet to add. It omits silent nodes that do not vote, such as a replica that has just
+// left: the cluster has no state yet that could be lost with them.
+func (n *Node) nodeLevels(ctx context.Context) ([]admin.NodeLevel, error) {
+	initial := n.identity.Record().InitialMembers // first, because one might be added during the poll
+	polled, err := n.spares.finalize(ctx, true)
+	polled.Nodes = slices.DeleteFunc(polled.Nodes, func(l admin.NodeLevel) bool {
+		at, _ := n.table.Member(l.ID)
+		return l.Latest == 0 && !at.Voter
+	})
+	for _, m := range initial {
+		if !m.Added {
+			polled.Nodes = append(polled.Nodes, admin.NodeLevel{ID: m.ID, Latest: m.Level})
+		}
+	}
+	return polled.Nodes, err
 }
 
 // raise raises the cluster's feature level. The caller must have checked that all members support

@@ -44,17 +44,13 @@ func (v *View) Unrestored() bool { return v.recovery.graceEnd == api.InstantMax 
 // AwaitsBackup reports whether the cluster is to replace a lost one and no recovery has begun.
 func (s *State) AwaitsBackup() bool { return s.recovery.id == 0 && s.recovery.graceEnd > 0 }
 
-// Restored reports whether a recovery has completed, and the state has a predecessor.
-func (s *State) Restored() bool {
-	return s.recovery.id != 0 && s.recovery.graceEnd != api.InstantMax && len(s.recovery.clusters) > 0
-}
-
 // Predecessors returns the clusters that this one replaces, most recent first. The caller must not
 // modify the slice.
 func (s *State) Predecessors() []string { return s.recovery.clusters }
 
-// Stores reports whether anything outlasts all sessions and a grace period: a stored value, a job,
-// a ticket, or a long hold without a session.
+// Stores reports whether a client has left anything that outlasts all sessions and a grace period:
+// a stored value, a ticket, or a long hold without a session. Jobs do not count, because their
+// clients declare them again.
 func (v *View) Stores() bool {
 	for g := range v.grants.Ascend {
 		if g.session != api.ReservedSession {
@@ -64,7 +60,7 @@ func (v *View) Stores() bool {
 			return true
 		}
 	}
-	return v.stored.Len()+v.jobs.Len()+v.tickets.Len() > 0
+	return v.stored.Len()+v.tickets.Len() > 0
 }
 
 // isLongHold reports whether a grant without a session lasts too long to be waited out.

@@ -33,6 +33,10 @@ type Options struct {
 	// Require lists what the application needs from the backend. If anything is missing, Open and
 	// New fail and name it. A wrong URL therefore cannot make a program that relies on fencing
 	// tokens run without them.
+	//
+	// Values and Detach are missing too where they would be refused as not kept: in a fleet without
+	// a DataDir or Ephemeral, and in a local:// directory without ephemeral=true. Open does not
+	// contact a remote cluster, so a client outside a fleet learns of that only from its calls.
 	Require capability.Set
 
 	// WaitInDeadlocks disables ErrDeadlock: an acquire that completes a cycle waits until its

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os"
 	"strings"
 	"time"
@@ -31,12 +32,14 @@ type Config struct {
 	// Join. A few replicas call it about once a second. It must return when ctx ends.
 	Discover func(ctx context.Context) ([]string, error)
 
-	// Alone runs a single replica without a Key, as on a laptop. It listens on loopback by default,
-	// and its locks exclude only its own goroutines, so Open fails if Client.Require asks for more
-	// than SurvivesClient. Do not derive Alone from an empty variable: in a deployment that has
-	// lost that variable, every replica would grant every lock.
+	// Alone runs a single replica, as on a laptop, which grants its first lock immediately. It
+	// excludes no other replica, so Open fails if Client.Require asks for more than SurvivesClient.
+	// Do not derive Alone from an empty variable: in a deployment that has lost that variable, every
+	// replica would grant every lock. In all else, it accepts and refuses what a fleet does.
 	//
-	// Without a DataDir, it refuses what any such fleet does: see Ephemeral.
+	// With a Key, workers and the lockd command connect as they do to a fleet. The replica then
+	// listens only on loopback, at 127.0.0.1:7600 by default, and logs a warning. Without a Key, no
+	// other process can connect.
 	Alone bool
 
 	// Key is the fleet's secret: at least 32 random bytes, such as the output of
@@ -72,8 +75,12 @@ type Config struct {
 
 	// BootstrapWait is how long a new cluster grants nothing: see [cluster.Config.BootstrapWait].
 	// The default is 10 s, or Client.TTL if that is longer. Only a test should shorten it.
-	// Restoring a backup replaces the part beyond Client.TTL with the restore's own wait.
 	BootstrapWait time.Duration
+
+	// AwaitBackup makes a new cluster grant nothing until "lockd snapshot restore" has given it a
+	// lost cluster's state. It is enough that one of the replicas that form the cluster has it. It
+	// has no effect on a cluster that exists. Remove it after the restore.
+	AwaitBackup bool
 
 	// Listen is the HOST:PORT to listen on. The default is all addresses, at the port in Join or
 	// 7600.
@@ -92,8 +99,9 @@ type Config struct {
 	DataDir string
 
 	// LeaveOnClose makes [Replica.Close] leave the fleet even with a DataDir, as it always does
-	// without one. The next start on that directory is then empty. Set it if the fleet can shrink
-	// below three replicas, or lose several at once: absent voters still count toward the quorum.
+	// without one. The next start on that directory is then empty. It is needed only to shrink a
+	// fleet below three replicas: an absent voter that has no successor still counts toward the
+	// quorum.
 	LeaveOnClose bool
 
 	// Ephemeral accepts that a fleet without a DataDir, or with LeaveOnClose, loses its state when
@@ -131,7 +139,8 @@ type Config struct {
 	// either, Logger gets the records, at level Info.
 	AuditWriter io.Writer
 
-	// Client configures the replica's client. Its Logger defaults to Logger.
+	// Client configures the replica's client. Its Logger defaults to Logger. List in its Require
+	// what the program needs, such as Detach and Values: Open fails if this Config refuses that.
 	Client lockapi.Options
 
 	// Logger receives changes of membership and leadership. If it is nil, slog.Default gets only
@@ -152,6 +161,8 @@ const (
 	votersDefault = 3
 	// standbys is enough to replace a voter and a second one right after it.
 	standbys = 2
+	// aloneAddress is where clients look by default.
+	aloneAddress = "127.0.0.1:7600"
 )
 
 // validate checks what package cluster does not. The error is a *cluster.ConfigError.
@@ -165,8 +176,14 @@ func (c *Config) validate() error {
 	hasPeers := len(c.join()) > 0 || c.Discover != nil
 	refuse(!hasPeers && !c.Alone, "Join", "required: the HOST:PORT of a DNS name that lists every replica, "+
 		"or a list of them (or set Discover; or Alone, if the locks need not exclude any other process)")
-	refuse(c.Alone && (hasPeers || len(c.Key) > 0 || len(c.OtherKeys) > 0), "Alone",
-		"cannot be used with Join, Discover or a key, which are for sharing locks with other replicas")
+	refuse(c.Alone && hasPeers, "Alone",
+		"cannot be used with Join or Discover, which are for sharing locks with other replicas")
+	if c.Alone && !c.isPrivate() { // a deployment that has set Alone by mistake must not start
+		const problem = "must be a loopback address with Alone and a Key, such as " + aloneAddress +
+			": to serve other hosts from one replica, list it in Join, and set MinReplicas to 1"
+		refuse(!isLoopback(c.Listen), "Listen", problem)
+		refuse(!isLoopback(c.Advertise), "Advertise", problem)
+	}
 	if err := c.keys().Validate(); err != nil {
 		refuse(true, "Key", err.Error())
 	}
@@ -176,10 +193,16 @@ func (c *Config) validate() error {
 	return c.checkBackend(os.Getenv("LOCKD_BACKEND"))
 }
 
+// isLoopback reports whether a HOST:PORT, or its default if it is empty, is only for this host.
+func isLoopback(address string) bool {
+	host, _, _ := net.SplitHostPort(cmp.Or(address, aloneAddress)) // package cluster reports the error
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}
+
 // checkBackend refuses a URL that sends the fleet's workers to another store. They would share the
 // replica's environment, but not its locks. The error omits the URL, which can have a password.
 func (c *Config) checkBackend(url string) error {
-	if url == "" || c.Alone || strings.HasPrefix(strings.ToLower(url), "lockd://") {
+	if url == "" || c.isPrivate() || strings.HasPrefix(strings.ToLower(url), "lockd://") {
 		return nil
 	}
 	return errors.New("LOCKD_BACKEND names another store, so the programs that read it would not exclude this " +
@@ -195,13 +218,27 @@ func (c *Config) join() []string {
 	return strings.Fields(strings.Join(c.Join, " "))
 }
 
+// listen returns Listen, or its default with Alone.
+func (c *Config) listen() string {
+	switch {
+	case c.isPrivate():
+		return cmp.Or(c.Listen, "127.0.0.1:0")
+	case c.Alone:
+		return cmp.Or(c.Listen, aloneAddress)
+	}
+	return c.Listen
+}
+
 func (c *Config) node() cluster.Config {
+	extras := c.wiring
+	extras.Private = c.isPrivate()
 	return cluster.Config{
-		ID: c.ID, DataDir: c.DataDir, Listen: c.Listen, Advertise: c.Advertise, Moved: c.DataDir != "",
+		ID: c.ID, DataDir: c.DataDir, Listen: c.listen(), Advertise: c.Advertise, Moved: c.DataDir != "",
 		Join: c.join(), Discover: c.Discover, Zone: c.Zone, LeaderPriority: c.LeaderPriority,
 		Voters: cmp.Or(c.Voters, votersDefault), StandbysMax: standbys, BootstrapAlone: c.Alone,
 		LeaveOnClose: c.LeaveOnClose, BootstrapExpect: c.MinReplicas, BootstrapWait: c.BootstrapWait,
-		Ephemeral: c.Ephemeral, HeartbeatTimeout: c.HeartbeatTimeout, Logger: c.Logger, Wiring: c.wiring,
+		AwaitBackup: c.AwaitBackup, Ephemeral: c.Ephemeral, HeartbeatTimeout: c.HeartbeatTimeout,
+		Logger: c.Logger, Wiring: extras,
 	}
 }
 

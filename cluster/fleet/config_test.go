@@ -25,8 +25,11 @@ func TestExactlyOneOfJoinDiscoverAndAlone(t *testing.T) {
 		{Config{Join: []string{"127.0.0.1:1"}, Discover: discover, Key: key, Listen: "127.0.0.1:0"}, "Discover"},
 		{Config{Alone: true, Join: []string{"127.0.0.1:1"}}, "Alone"},
 		{Config{Alone: true, Discover: discover}, "Alone"},
-		{Config{Alone: true, Key: key}, "Alone"},
-		{Config{Alone: true, OtherKeys: [][]byte{key}}, "Alone"},
+		{Config{Alone: true, Key: key, Join: []string{"127.0.0.1:1"}}, "Alone"},
+		{Config{Alone: true, Key: key, Listen: ":0"}, "Listen"},
+		{Config{Alone: true, Key: key, Listen: "192.0.2.1:7600"}, "Listen"},
+		{Config{Alone: true, Key: key, Advertise: "192.0.2.1:7600"}, "Advertise"},
+		{Config{Alone: true, OtherKeys: [][]byte{key}}, "Key"},
 	} {
 		_, err := Open(t.Context(), tc.config)
 		if bad, ok := errors.AsType[*cluster.ConfigError](err); !ok || bad.Fields[0].Field != tc.field {

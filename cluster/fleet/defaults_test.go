@@ -87,6 +87,7 @@ func TestOpenRefusesAnotherBackend(t *testing.T) {
 	require.ErrorContains(t, err, "LOCKD_BACKEND")
 	require.NotContains(t, err.Error(), "secret")
 	require.NoError(t, (&Config{Alone: true}).validate(), "no worker shares its locks")
+	require.ErrorContains(t, (&Config{Alone: true, Key: c.Key}).validate(), "LOCKD_BACKEND")
 	t.Setenv("LOCKD_BACKEND", "lockd://127.0.0.1:1")
 	require.NoError(t, c.validate())
 }

@@ -39,6 +39,7 @@
 // hosts that boot from old images of the data directory, at their old addresses.
 //
 // After quorum loss the fleet grants nothing, until an operator runs "lockd fleet recover".
-// Stored values and jobs end with the last replica, but fencing tokens keep rising. So without a
-// DataDir, a fleet refuses values and long holds: see [Config.Ephemeral].
+// Without a [Config.DataDir], stored values and jobs end with the last replica, although fencing
+// tokens keep rising. So such a fleet refuses values, detached locks and long holds: see
+// [Config.Ephemeral].
 package fleet

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -66,6 +67,11 @@ func (c *connection) Capabilities() capability.Set {
 	return has
 }
 
+// Forgets implements backend.Forgetter. The replica's own settings apply before it has connected.
+func (c *connection) Forgets() string {
+	return cmp.Or(backend.Forgets(c.node.Server().Node().Serving()), c.Backend.Forgets())
+}
+
 // Diagnose implements backend.Diagnoser.
 func (c *connection) Diagnose() error {
 	if err := c.node.Server().Node().Serving().Diagnose(); err != nil {
@@ -80,19 +86,36 @@ func (c *connection) Diagnose() error {
 // ReportOutages implements backend.Diagnoser.
 func (c *connection) ReportOutages(l *slog.Logger) (stop func()) { return c.outages.Subscribe(l) }
 
-// formFor covers the forming of a cluster.
-const formFor = 5 * time.Second
+const (
+	// formFor covers the forming of a cluster.
+	formFor = 5 * time.Second
+	// othersFor is how long after a replica is ready the others can take to appear. A first rollout
+	// starts the second replica once the first has been ready for a while, and DNS lists it later.
+	othersFor = 2 * time.Minute
+)
 
 // watchOutages runs until the node has stopped. Looking for a cluster is part of every start, so it
-// is no outage until the replica is ready, and a new cluster's first wait has passed.
+// is not logged until the replica is ready, and a new cluster's first wait has passed. It is a
+// warning only once the replica has been healthy, or the other replicas are overdue.
 func (c *connection) watchOutages(firstWait time.Duration) {
 	ctx, done := wait.Until(context.Background(), c.node.Done())
 	defer done()
-	wait.For(ctx, nil, formFor+firstWait)
+	began, wasHealthy := time.Now(), false
+	lastUnready := began
 	c.outages.Run(ctx, func() error {
-		if c.node.Server().Ready() != nil {
+		node := c.node.Server()
+		wasHealthy = wasHealthy || node.Health() == nil
+		if node.Ready() != nil {
+			lastUnready = time.Now()
 			return nil
 		}
-		return c.Diagnose()
+		if time.Since(began) < formFor+firstWait {
+			return nil
+		}
+		why := c.Diagnose()
+		if why != nil && !wasHealthy && time.Since(lastUnready) < othersFor+firstWait {
+			return outage.Starting{Cause: why}
+		}
+		return why
 	})
 }

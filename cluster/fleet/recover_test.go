@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"bytes"
 	"strings"
 	"testing"
 	"time"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/bubble"
@@ -171,28 +169,6 @@ func testDeadVotersReturn(t *testing.T) {
 	f.awaitShape(all, 3, 0)
 	require.Equal(t, formed, survivor.status().ClusterID)
 	f.requireStored(all[0])
-}
-
-// A file that is no backup changes nothing, and a backup can be restored afterwards.
-//
-//fault:fleet-awaits-a-backup
-func TestRestoreIntoAFleet(t *testing.T) { bubble.Test(t, testRestoreIntoAFleet) }
-
-func testRestoreIntoAFleet(t *testing.T) {
-	f := newTestFleet(t, nil)
-	old := f.start(1)[0]
-	f.store(old)
-	var saved bytes.Buffer
-	require.NoError(t, old.Admin().SaveSnapshot(t.Context(), &saved))
-	f.crash(old)
-
-	next := f.start(1)[0]
-	_, err := next.Admin().RestoreSnapshot(f.context(), strings.NewReader("no backup"), admin.Restore{})
-	require.ErrorIs(t, err, lockapi.ErrInvalid)
-	require.NoError(t, next.Health())
-	_, err = next.Admin().RestoreSnapshot(f.context(), &saved, admin.Restore{})
-	require.NoError(t, err)
-	f.requireStored(next)
 }
 
 // A holder outside the fleet still has its lease when all replicas have crashed and been replaced.

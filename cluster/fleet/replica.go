@@ -43,9 +43,10 @@ type Replica struct {
 // meanwhile. If their context ends first, the error says what the fleet is waiting for.
 //
 // ctx bounds only the lookup that finds the default for Config.Advertise. For invalid fields, the
-// error is a *cluster.ConfigError. Open also fails if it cannot listen, or write to the data
-// directory, or if LOCKD_BACKEND names a store other than lockd, which workers would use instead of
-// the fleet. On error, nothing is left running.
+// error is a *cluster.ConfigError. It is lockapi.ErrUnsupported if the replica would refuse
+// something that Config.Client.Require lists. Open also fails if it cannot listen, or write to the
+// data directory, or if LOCKD_BACKEND names a store other than lockd, which workers would use
+// instead of the fleet. On error, nothing is left running.
 func Open(ctx context.Context, c Config) (*Replica, error) {
 	r := new(Replica)
 	if err := r.open(ctx, &c); err != nil {
@@ -59,9 +60,6 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 		return err
 	}
 	node := c.node()
-	if c.Alone {
-		node.Listen = cmp.Or(node.Listen, "127.0.0.1:0")
-	}
 	if err := node.SetDefaults(ctx, c.Name); err != nil {
 		return err
 	}
@@ -80,6 +78,10 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	go r.reportFailure(c.Logger)
 	if err := r.connect(c, &node, keys, own); err != nil {
 		return errors.Join(err, r.abandon(c, node.DataDir))
+	}
+	if c.Alone && !c.isPrivate() {
+		cmp.Or(c.Logger, slog.Default()).Warn("lockd: this replica is Alone, so its locks exclude no other replica: "+
+			"in production, set Join instead", "address", r.node.Server().Addr().String())
 	}
 	return nil
 }
@@ -128,7 +130,7 @@ func (r *Replica) abandon(c *Config, dir string) error {
 		_ = r.backend.Close() // never fails
 	}
 	err := r.node.Abort()
-	if c.Alone && c.DataDir == "" {
+	if c.isPrivate() && c.DataDir == "" {
 		return errors.Join(err, os.RemoveAll(dir))
 	}
 	return err

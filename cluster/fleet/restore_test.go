@@ -2,6 +2,8 @@ package fleet
 
 import (
 	"bytes"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,90 +11,155 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/plumbing/backup"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
-// A restore ends the wait that has made time for it, but not the part that the program's own leases
-// need. It also outlasts the lost fleet's own wait, which was the bound of its holds. It reports
-// the wait that remains, on any replica.
+// lostFleet returns the backup of a fleet that has crashed. It has the value of testFleet.store,
+// and a ticket for the lock "parked" that lasts four minutes.
+func (f *testFleet) lostFleet() (saved []byte, ticket string) {
+	old := f.start(1)[0]
+	f.store(old)
+	ticket, err := f.hold(old, "parked").Detach(f.context(), 4*time.Minute)
+	require.NoError(f.t, err)
+	var file bytes.Buffer
+	require.NoError(f.t, old.Admin().SaveSnapshot(f.context(), &file))
+	f.crash(old)
+	return file.Bytes(), ticket
+}
+
+// startAwaiting starts n replicas, of which only the last has AwaitBackup, and waits until all say
+// that they await a backup. A deployment must be able to finish meanwhile.
+func (f *testFleet) startAwaiting(n int) (all []*testReplica) {
+	configs := make([]Config, n)
+	for i := range configs {
+		configs[i] = f.list()
+	}
+	configs[n-1].AwaitBackup = true
+	for _, c := range configs {
+		all = append(all, f.launch(c))
+	}
+	for _, r := range all {
+		f.awaitWaiting(r, "lockd snapshot restore")
+		kit.WaitFor(f.t, "readiness", func() bool { return r.Ready() == nil })
+	}
+	return all
+}
+
+// However long the operator takes, nothing is granted first. Any replica can take the backup.
 //
-//fault:restore-ends-every-wait
-//fault:older-backup-ends-the-first-wait
-//fault:restore-forgets-the-fleets-wait
-func TestRestoreEndsTheFirstWait(t *testing.T) {
-	const bootstrapWait = 100 * time.Second
-	for what, c := range map[string]struct {
-		ttl     time.Duration
-		oldWait time.Duration
-		unknown bool // the backup does not state oldWait
-		restore admin.Restore
-		want    time.Duration
-	}{
-		"a backup":     {want: 10 * time.Second},
-		"a longer TTL": {ttl: 40 * time.Second, want: 40 * time.Second},
-		"no backup":    {restore: admin.Restore{NoBackup: true, MinToken: 1}, want: bootstrapWait},
+//fault:founder-decides-on-the-backup
+func TestFleetAwaitsABackup(t *testing.T) {
+	for name, config := range map[string]func(*Config){"DataDir": withoutLeaveOnClose, "LeaveOnClose": nil} {
+		bubble.Run(t, name, func(t *testing.T) {
+			f := newTestFleet(t, config)
+			saved, ticket := f.lostFleet()
+			all := f.startAwaiting(6)
+			time.Sleep(time.Minute)
+			for _, r := range all {
+				assert.ErrorContains(t, r.Health(), "lockd snapshot restore")
+				_, err := r.Client().Mutex("x").WithWait(time.Second).Acquire(f.context())
+				assert.ErrorContains(t, err, "lockd snapshot restore")
+			}
+			member := all[slices.IndexFunc(all, func(r *testReplica) bool {
+				return r.status().Leader != r.ID() && !r.status().Fleet.Spare
+			})]
+			_, err := member.Admin().RestoreSnapshot(f.context(), strings.NewReader("no backup"), admin.Restore{})
+			require.ErrorIs(t, err, lockapi.ErrInvalid)
 
-		"an older backup": {unknown: true, want: bootstrapWait},
-		"a raised wait":   {oldWait: 30 * time.Second, want: 30 * time.Second},
-		"stopped clients": {oldWait: 30 * time.Second, restore: admin.Restore{ClientsStopped: true}, want: 10 * time.Second},
-	} {
-		t.Run(what, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
-				f := newTestFleet(t, func(config *Config) { config.BootstrapWait = c.oldWait })
-				old := f.start(1)[0]
-				var saved bytes.Buffer
-				require.NoError(t, old.Admin().SaveSnapshot(f.context(), &saved))
-				if c.unknown {
-					origin, state, err := backup.Read(&saved)
-					require.NoError(t, err)
-					origin.BootstrapWaitMS = 0
-					require.NoError(t, backup.Write(&saved, origin, state.View()))
-				}
-				f.crash(old)
-
-				f.config = func(config *Config) { config.BootstrapWait, config.Client.TTL = bootstrapWait, c.ttl }
-				began, first, second := time.Now(), f.list(), f.list()
-				r, other := f.launch(first), f.launch(second)
-				f.awaitWaiting(r, "leases can be valid")
-				f.awaitWaiting(other, "leases can be valid")
-				if r.status().Leader == r.ID() {
-					r = other
-				}
-				done, err := r.Admin().RestoreSnapshot(f.context(), &saved, c.restore)
-				require.NoError(t, err)
-				restored := time.Now()
-				f.token(r)
-				assert.InDelta(t, done.Quiet.Seconds(), time.Since(restored).Seconds(), 3, "the stated wait")
-				assert.GreaterOrEqual(t, time.Since(began), c.want)
-				assert.Less(t, time.Since(restored), c.want+3*time.Second)
-			})
+			done, err := member.Admin().RestoreSnapshot(f.context(), bytes.NewReader(saved), admin.Restore{})
+			require.NoError(t, err)
+			assert.Less(t, done.Quiet, 15*time.Second, "the ticket has lengthened the wait")
+			f.awaitShape(all, 3, 2)
+			for _, r := range all {
+				f.requireStored(r)
+			}
+			f.requireTaken(all[0], "parked")
+			_, err = all[0].Client().Resume(f.context(), ticket)
+			assert.NoError(t, err)
 		})
 	}
 }
 
-//fault:restart-undoes-the-restores-wait
-func TestRestoresWaitSurvivesARestart(t *testing.T) {
+// The wait is in the log, so it outlasts the setting and the replicas that had it.
+func TestAwaitingOutlastsARollout(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		f := newStrictFleet(t, withoutLeaveOnClose)
-		old := f.start(1)[0]
-		var saved bytes.Buffer
-		require.NoError(t, old.Admin().SaveSnapshot(f.context(), &saved))
-		f.crash(old)
-
-		config := f.list()
-		config.BootstrapWait, config.MinReplicas = time.Hour, 1
-		r := f.launch(config)
-		f.awaitWaiting(r, "leases can be valid")
-		done, err := r.Admin().RestoreSnapshot(f.context(), &saved, admin.Restore{})
+		f := newTestFleet(t, nil)
+		saved, _ := f.lostFleet()
+		all := f.startAwaiting(3)
+		for i, old := range all {
+			all[i] = f.launch(f.list())
+			kit.WaitFor(t, "readiness", func() bool { return all[i].Ready() == nil })
+			f.leave(old)
+		}
+		assert.ErrorContains(t, all[0].Health(), "lockd snapshot restore")
+		_, err := all[0].Admin().RestoreSnapshot(f.context(), bytes.NewReader(saved), admin.Restore{})
 		require.NoError(t, err)
-		r.kill()
-
-		config.BootstrapWait = 0
-		began := time.Now()
-		f.token(f.launch(config))
-		assert.InDelta(t, done.Quiet.Seconds(), time.Since(began).Seconds(), 6)
+		f.requireStored(all[1])
 	})
+}
+
+func TestAwaitingFleetCanClose(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newTestFleet(t, nil)
+		f.leave(f.startAwaiting(3)...)
+	})
+}
+
+// Without a backup, the cluster has all the features of a new one.
+func TestAwaitingWithoutABackup(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newTestFleet(t, withoutLeaveOnClose)
+		r := f.startAwaiting(3)[0]
+		_, err := r.Admin().RestoreSnapshot(f.context(), nil, admin.Restore{NoBackup: true, MinToken: 1})
+		require.NoError(t, err)
+		assert.Equal(t, api.LevelLatest, r.status().Level)
+	})
+}
+
+// A restore outlasts the lost fleet's own BootstrapWait, which was the bound of its holds. It
+// reports the wait, on any replica.
+//
+//fault:older-backup-shortens-the-wait
+//fault:restore-forgets-the-fleets-wait
+func TestWaitAfterARestore(t *testing.T) {
+	for what, c := range map[string]struct {
+		oldWait, newWait time.Duration
+		unknown          bool // the backup does not state oldWait
+		restore          admin.Restore
+		want             time.Duration
+	}{
+		"a backup":        {newWait: 40 * time.Second, want: 10 * time.Second},
+		"an older backup": {newWait: 40 * time.Second, unknown: true, want: 40 * time.Second},
+		"a raised wait":   {oldWait: 30 * time.Second, want: 30 * time.Second},
+		"stopped clients": {oldWait: 30 * time.Second, restore: admin.Restore{ClientsStopped: true}},
+	} {
+		bubble.Run(t, what, func(t *testing.T) {
+			f := newTestFleet(t, func(config *Config) { config.BootstrapWait = c.oldWait })
+			saved, _ := f.lostFleet()
+			file := bytes.NewBuffer(saved)
+			if c.unknown {
+				origin, state, err := backup.Read(file)
+				require.NoError(t, err)
+				origin.BootstrapWaitMS = 0
+				require.NoError(t, backup.Write(file, origin, state.View()))
+			}
+			f.config = func(config *Config) { config.BootstrapWait = c.newWait }
+			r := f.startAwaiting(2)[1]
+			time.Sleep(time.Minute)
+
+			done, err := r.Admin().RestoreSnapshot(f.context(), file, c.restore)
+			require.NoError(t, err)
+			restored := time.Now()
+			f.token(r)
+			assert.InDelta(t, done.Quiet.Seconds(), time.Since(restored).Seconds(), 3, "the stated wait")
+			assert.GreaterOrEqual(t, time.Since(restored), c.want)
+			assert.Less(t, time.Since(restored), c.want+3*time.Second)
+		})
+	}
 }
 
 //fault:restore-fills-a-forgetful-fleet

@@ -131,7 +131,6 @@ func (c *Config) prepare() error {
 	if ttl := c.Client.TTL; c.Node.Voters > 0 && c.Node.BootstrapWait == 0 && ttl > lockapi.DefaultTTL {
 		c.Node.BootstrapWait = min(ttl, time.Duration(api.TTLMax)) // checkClient rejects a longer one
 	}
-	c.Node.Wiring.ClientTTL = c.Client.TTL
 	if wrong == nil {
 		return c.useKey()
 	}

@@ -1,5 +1,6 @@
 // Command fleet is a service whose replicas share locks and elect a leader, without a server. The
-// same program runs alone, or as the Deployment in kubernetes.yaml:
+// same program runs alone, as the Deployment in kubernetes.yaml, or as the StatefulSet in
+// kubernetes-volumes.yaml:
 //
 //	go run ./examples/fleet -alone :8080
 //	curl -X POST localhost:8080/invoices/17
@@ -26,7 +27,7 @@ import (
 
 func main() {
 	log.SetFlags(log.LstdFlags | log.Lmicroseconds)
-	alone := flag.Bool("alone", false, "share no locks with other processes")
+	alone := flag.Bool("alone", false, "share no locks with other replicas")
 	public := flag.Bool("public", false, "show metrics and all locks to every client of HOST:PORT")
 	flag.Parse()
 	if flag.NArg() != 1 {
@@ -41,14 +42,17 @@ func run(address string, alone, public bool) (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	locks, err := fleet.Open(ctx, fleet.Config{
-		Join:   strings.Split(os.Getenv("LOCKD_PEERS"), ","),
-		Key:    []byte(os.Getenv("LOCKD_FLEET_KEY")),
-		Name:   os.Getenv("LOCKD_FLEET_NAME"), // keeps staging and production apart
-		Zone:   os.Getenv("NODE_NAME"),        // spreads the voters over hosts
-		Listen: os.Getenv("LOCKD_LISTEN"),     // needed only if replicas share a host's address
-		Alone:  alone,
-		Logger: slog.Default(),
+		Join:        strings.Split(os.Getenv("LOCKD_PEERS"), ","),
+		Key:         []byte(os.Getenv("LOCKD_FLEET_KEY")),
+		Name:        os.Getenv("LOCKD_FLEET_NAME"), // keeps staging and production apart
+		Zone:        os.Getenv("NODE_NAME"),        // spreads the voters over hosts
+		Listen:      os.Getenv("LOCKD_LISTEN"),     // needed only if replicas share a host's address
+		DataDir:     os.Getenv("LOCKD_DATA_DIR"),   // without one, the state ends with the last replica
+		AwaitBackup: os.Getenv("LOCKD_AWAIT_BACKUP") == "true",
+		Alone:       alone,
+		Logger:      slog.Default(),
 
+		PolicyFile:    os.Getenv("LOCKD_POLICY"),
 		PublicHandler: public,
 	})
 	if err != nil {
@@ -74,7 +78,7 @@ func run(address string, alone, public bool) (err error) {
 }
 
 func routes(locks *fleet.Replica) http.Handler {
-	mux := http.NewServeMux()                    // imported packages add routes to the default one
+	mux := http.NewServeMux()
 	mux.Handle("/debug/lockd/", locks.Handler()) // readyz and healthz
 	mux.HandleFunc("GET /prices", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintln(w, "10 EUR a month") // takes no lock, so it works without a quorum

@@ -1,6 +1,11 @@
 package backend
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+
+	"github.com/lockd-io/lockd/lockapi/capability"
+)
 
 // A Forgetter is a Backend whose service can lose its stored values in ordinary operation, as in a
 // restart. It still executes every store. The client refuses those whose caller has not accepted
@@ -17,6 +22,24 @@ func Forgets(b Backend) string {
 		return f.Forgets()
 	}
 	return ""
+}
+
+// CheckKeeps returns an ErrUnsupported if a program requires what b refuses because it would not
+// keep it.
+func CheckKeeps(b Backend, required capability.Set) error {
+	var refused []string
+	if required.Values {
+		refused = append(refused, "stored values")
+	}
+	if required.Detach {
+		refused = append(refused, "detached locks")
+	}
+	//fault:require-ignores-refusals false
+	if why := Forgets(b); why != "" && refused != nil {
+		return fmt.Errorf("%w: Options.Require requires %s, which would not be kept: %s",
+			ErrUnsupported, strings.Join(refused, " and "), why)
+	}
+	return nil
 }
 
 // CheckKept returns an ErrUnsupported if b might lose a value, and nil for "", which deletes one.

@@ -53,6 +53,9 @@ func (l *link) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if err := l.awaitConnection(ctx); err != nil {
 		return api.Result{}, err
 	}
+	if l.service.fleet != nil {
+		return l.service.doInFleet(ctx, c)
+	}
 	return l.machine.Do(ctx, c)
 }
 
@@ -84,7 +87,14 @@ func (l *link) Watch(ctx context.Context, q backend.WatchQuery) iter.Seq2[backen
 }
 
 // Capabilities implements backend.Backend.
-func (l *link) Capabilities() capability.Set { return l.machine.Capabilities() }
+func (l *link) Capabilities() capability.Set {
+	has := l.machine.Capabilities()
+	if fleet := l.service.fleet; fleet != nil {
+		has.Backend = "lockd" // remote.Scheme, without linking gRPC
+		return fleet.Limit(has)
+	}
+	return has
+}
 
 // Close implements backend.Backend. The service closes the state machine.
 func (l *link) Close() error { return nil }

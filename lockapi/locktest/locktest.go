@@ -8,7 +8,7 @@
 //	})
 //
 // The clients are real ones, and the service is a cluster's state machine in memory (package mem).
-// Each client stands for another process.
+// Each client stands for another process. With [NewFor], the service refuses what your fleet would.
 //
 // Leases, timeouts and max holds follow the clock of package time. In a testing/synctest bubble, a
 // test therefore waits out a TTL without delay. Call New inside the bubble.
@@ -21,6 +21,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/lockapi/plumbing/lasting"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
@@ -37,6 +38,8 @@ type Service struct {
 	t       T
 	machine *mem.Backend
 	began   time.Time
+	fleet   *lasting.Fleet  // nil unless the service is from NewFor
+	options lockapi.Options // for Client
 
 	mu      sync.Mutex // guards the fields below, and those of links and streams
 	changed sync.Cond  // a partition has begun or healed, or a stream has progressed
@@ -56,10 +59,10 @@ func New(t T) *Service {
 	return s
 }
 
-// Client returns a new client with the default options.
+// Client returns a new client with the default options, or with the fleet's after [NewFor].
 func (s *Service) Client() *lockapi.Client {
 	s.t.Helper()
-	return s.ClientWith(lockapi.Options{})
+	return s.ClientWith(s.options)
 }
 
 // ClientWith returns a new client. If the options are invalid, it stops the test.

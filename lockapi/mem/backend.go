@@ -93,8 +93,26 @@ func (b *Backend) Submit(c api.Command, respond func(api.Key, api.Result, error)
 	respond(c.Key(), r, err)
 }
 
+// DoAfterLoss is Do for a service that has lost its jobs' history at some time, as a new fleet has.
+// It exists for package locktest.
+//
+// Experimental: it can change or be removed in a minor release.
+func (b *Backend) DoAfterLoss(c api.Command, lost api.WallTime) (api.Result, error) {
+	backend.Admit(&c, schedule.Evaluate, backend.HostClock)
+	explain := schedule.CloseLost(&c, lost)
+	r, err := b.doAdmitted(c)
+	if explain != nil {
+		r = explain(r)
+	}
+	return r, err
+}
+
 func (b *Backend) do(c api.Command) (api.Result, error) {
 	backend.Admit(&c, schedule.Evaluate, backend.HostClock)
+	return b.doAdmitted(c)
+}
+
+func (b *Backend) doAdmitted(c api.Command) (api.Result, error) {
 	m := b.machine
 	m.mu.Lock()
 	defer m.mu.Unlock()

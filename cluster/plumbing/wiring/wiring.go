@@ -39,9 +39,8 @@ type Extras struct {
 	// or nil. It must not block. The node only reports them, likewise.
 	Mirror func() ([]admin.MirrorTrouble, error)
 
-	// ClientTTL is the TTL of the program's own client, or 0. With Voters, a restore does not end
-	// that much of BootstrapWait.
-	ClientTTL time.Duration
+	// Private means that no other process can connect to the node, so no client outlives it.
+	Private bool
 
 	// WasReady is set once a node with Voters has been ready. It is shared by the nodes that
 	// succeed each other in one process.

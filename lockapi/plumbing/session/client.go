@@ -79,6 +79,9 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 	} else {
 		c.now = bootclock.System()
 	}
+	if err := backend.CheckKeeps(c.backend, o.Require); err != nil {
+		return nil, err
+	}
 	c.running = newRunning()
 	c.untilClosing, c.setClosing = context.WithCancel(context.Background())
 	c.async = async.Of(c.backend)

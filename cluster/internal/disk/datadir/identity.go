@@ -28,7 +28,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
@@ -84,8 +83,6 @@ type Record struct {
 	Last member.ClusterID `json:"last,omitzero"`
 	// Awaited is an earlier cluster of this fleet whose leases might not have expired yet.
 	Awaited member.Ending `json:"awaited,omitzero"`
-	// Waivable is how much sooner that wait ends once the log has a restored backup.
-	Waivable time.Duration `json:"waivable_ns,omitempty"`
 	// Retired means that the node has given up this directory's contents: see StartOver. It is
 	// never modified in place.
 	Retired *member.Retirement `json:"retired,omitempty"`
@@ -151,7 +148,6 @@ func (s Record) Equal(t Record) bool {
 	return s.Version == t.Version && s.Ref == t.Ref && s.Cluster == t.Cluster && s.Seen == t.Seen &&
 		s.Last == t.Last && s.Retired == t.Retired && s.Awaited == t.Awaited && s.Previous == t.Previous &&
 		s.Address == t.Address && slices.Equal(s.Endings, t.Endings) && s.Established == t.Established &&
-		s.Waivable == t.Waivable &&
 		s.Promised == t.Promised && s.AwaitBackup == t.AwaitBackup && slices.Equal(s.InitialMembers, t.InitialMembers)
 }
 

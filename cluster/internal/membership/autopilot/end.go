@@ -34,8 +34,6 @@ func (s *State) resume() {
 		s.End(s.Awaited) // first, because the first word of an end decides its wait
 	} else {
 		s.unknown = ending{s.Awaited, s.Awaited.Quiet}
-		//fault:restart-undoes-the-restores-wait skip
-		s.waivable = s.Waivable
 	}
 	if s.Retired.Ended {
 		if s.Resumed || s.Seen.Known() {

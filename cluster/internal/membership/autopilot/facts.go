@@ -27,8 +27,9 @@ type Facts struct {
 	LastToken api.Token
 	Full      bool // the disk, so the node stores nothing
 	InGrace   bool // the cluster has been restored, and has granted nothing yet
-	Restored  bool // the cluster has a predecessor's state, and a grace period for its leases
 	WindsDown bool // see Node.WindDown
+	// Restoring says why the cluster grants nothing before and just after a restore, or is "".
+	Restoring string
 	// Predecessors are the clusters that this one has replaced, or is to replace, by its log.
 	Predecessors []string
 }

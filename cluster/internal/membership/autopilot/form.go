@@ -125,12 +125,23 @@ func (s *State) awaitUnknownLeases() {
 	wait.Token = max(wait.Token, s.claim.Token)
 	//fault:recovery-skips-the-wait skip
 	wait.quietUntil = max(wait.quietUntil, s.claim.since+s.claim.Quiet)
-	asserted := wait.quietUntil
+	// Without other replicas, only this directory's own cluster can have left holders behind.
+	//fault:lone-replica-outruns-its-workers !s.Last.Known() -> true
+	isFirst := s.Alone && !s.Last.Known()
 	//fault:new-cluster-grants-at-once false
-	if !clean && !s.Alone {
+	if !clean && !isFirst {
 		wait.quietUntil = max(wait.quietUntil, s.BootstrapWait)
 	}
-	s.waivable = s.waivableAfter(asserted)
+}
+
+// awaitsBackup reports whether the cluster that this replica forms is to await a backup. One
+// replica's word is enough: a cluster that has granted a lock can no longer be restored.
+func (s *State) awaitsBackup() bool {
+	return s.AwaitBackup || slices.ContainsFunc(s.others(), func(address string) bool {
+		c := s.contacts[address]
+		//fault:founder-decides-on-the-backup c.AwaitBackup -> false
+		return c != nil && c.AwaitBackup
+	})
 }
 
 // followsCleanEnd reports whether the last cluster has left no holder behind. A replica that knows

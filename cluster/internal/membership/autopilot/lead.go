@@ -92,7 +92,7 @@ func (s *State) Plan() (_ planner.Step, ok bool) {
 		Members: f.replicas[:members], Spares: len(f.replicas) - members,
 		Level: s.facts.Level, LongestLease: s.facts.LongestLease, Quiet: s.unknown.asOf(s.now).Quiet,
 		Predecessors: s.facts.Predecessors, Suspended: s.Suspension().Reason, Problems: s.fleetProblems(f),
-		Waivable: s.waivable,
+		Restoring: s.facts.Restoring,
 	}
 	if s.stopped && !isChanging(s.facts.Members) {
 		return planner.Step{}, false

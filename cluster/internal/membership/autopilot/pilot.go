@@ -43,7 +43,7 @@ type Node interface {
 	// Supersede commits that another cluster is among this one's Facts.Predecessors.
 	Supersede(context.Context, member.ClusterID) error
 	LongestLease() time.Duration
-	// Stores reports whether the cluster has stored values, jobs or long holds without a session.
+	// Stores reports whether the cluster has stored values, tickets or long holds without a session.
 	Stores() bool
 	// WindDown stops all granting for as long as this node leads, and tells the holders to stop. It
 	// returns how many locks are still held. Sessions then expire even during a suspension.
@@ -185,13 +185,13 @@ func (p *Pilot) with(f func(*State)) {
 type decisions struct {
 	cluster     member.ClusterID
 	awaiting    member.Ending
-	waivable    time.Duration // of awaiting
 	previous    member.Retirement
 	endings     []member.Ending
 	established bool
 	calls       []string
 	form        bool
 	level       api.Level
+	awaitBackup bool
 	ended       member.Ending // of the youngest cluster that has ended
 	retire      bool
 	retirement  member.Retirement
@@ -209,8 +209,8 @@ func decide(s *State, random func(n int) int) (d decisions) {
 	d.calls = s.Calls(random)
 	d.pause = s.Pause()
 	d.level, d.form = s.MayForm()
+	d.awaitBackup = d.form && s.awaitsBackup()
 	d.awaiting = s.Awaiting()
-	d.waivable = d.awaiting.Quiet - s.quietAfterRestore()
 	d.previous, d.endings, d.established = s.Retired, s.Endings, s.Established
 	if len(s.endings) > 0 {
 		d.ended = s.endings[0].Ending

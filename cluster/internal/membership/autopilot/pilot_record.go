@@ -23,7 +23,7 @@ func (c *Config) load(r *datadir.Record) {
 	//fault:restart-forgets-membership skip
 	c.Resumed = r.Cluster.Known()
 	//fault:restart-forgets-wait skip
-	c.Awaited, c.Waivable = r.Awaited, r.Waivable
+	c.Awaited = r.Awaited
 	c.Endings = r.Endings
 	//fault:restart-forgets-established skip
 	c.Established = r.Established
@@ -55,11 +55,10 @@ func (p *Pilot) save(ctx context.Context, d *decisions) error {
 func (d *decisions) store(r *datadir.Record) {
 	r.Previous, r.Endings = d.previous, d.endings
 	r.Established, r.Last = d.established, cmp.Or(d.cluster, r.Last)
-	// The wait shrinks in every round, which is not worth a write. What is left of it after a
-	// restore can grow, as when the replica learns of an Ending.
+	// The wait shrinks in every round, which is not worth a write.
 	if next := d.awaiting; next.Cluster != r.Awaited.Cluster || next.Lost != r.Awaited.Lost ||
-		(next.Quiet > 0) != (r.Awaited.Quiet > 0) || next.Quiet-d.waivable > r.Awaited.Quiet-r.Waivable {
-		r.Awaited, r.Waivable = next, d.waivable
+		(next.Quiet > 0) != (r.Awaited.Quiet > 0) || next.Quiet > r.Awaited.Quiet {
+		r.Awaited = next
 	}
 	if !r.Cluster.Known() {
 		r.Seen = datadir.Sighting{Cluster: d.cluster}
@@ -70,14 +69,14 @@ func (d *decisions) store(r *datadir.Record) {
 func (p *Pilot) form(d *decisions) error {
 	defer p.Wake()
 	restores := d.previous.Kept().Exists()
-	if d.ended.Lost && !restores {
+	if d.ended.Lost && !restores && !d.awaitBackup {
 		p.options.Alarm("no replica has the lost cluster's log: "+withoutLog, "cluster", d.ended.Cluster.String())
 	}
 	return p.node.Amend(func(r *datadir.Record) {
 		//fault:admitted-node-forms true
 		if !r.Cluster.Known() {
 			r.Cluster = p.options.newClusterID(p.options.clock()).After(d.ended.Cluster)
-			r.AwaitBackup = restores
+			r.AwaitBackup = restores || d.awaitBackup
 			r.InitialMembers = []datadir.InitialMember{{Ref: r.Ref, Address: p.options.Address, Level: d.level}}
 		}
 	})

@@ -1,6 +1,7 @@
 package autopilot
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
@@ -52,10 +53,14 @@ func (p *Pilot) Status() (status Status) {
 func (p *Pilot) LeaderSuspended() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if roster := p.state.Attached(); roster != nil && p.state.term == nil {
+	switch roster := p.state.Attached(); {
+	case roster == nil || p.state.term != nil:
+		return ""
+	case p.state.facts.LastIndex == 0: // only the log would say that a restore is due
+		return cmp.Or(roster.Restoring, roster.Suspended)
+	default:
 		return roster.Suspended
 	}
-	return ""
 }
 
 // QuietFor returns how much longer an earlier cluster's leases can be valid.
@@ -63,13 +68,6 @@ func (p *Pilot) QuietFor() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.state.Awaiting().Quiet
-}
-
-// QuietAfterRestore is QuietFor, as it will be once the Facts say Restored.
-func (p *Pilot) QuietAfterRestore() time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.state.quietAfterRestore()
 }
 
 // Accept is State.Accept.

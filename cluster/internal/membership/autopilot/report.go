@@ -55,6 +55,8 @@ type ReplicaReport struct {
 	// Proposing asks the receiver for its promise. See form.go.
 	Proposing bool       `json:"proposing,omitempty"`
 	Promised  member.Ref `json:"promised_to,omitzero"`
+	// AwaitBackup is its Config.AwaitBackup.
+	AwaitBackup bool `json:"await_backup,omitempty"`
 	// Kept is the log of a lost cluster that it keeps for a successor. See recover.go.
 	Kept member.Log `json:"kept,omitzero"`
 
@@ -83,10 +85,9 @@ type Roster struct {
 	LongestLease time.Duration `json:"longest_lease_ns"`
 	// Quiet is how much longer the leases of an unknown predecessor can last: see form.go.
 	Quiet time.Duration `json:"quiet_ns,omitempty"`
-	// Waivable is how much sooner that wait ends after a restore: see first_wait.go.
-	Waivable time.Duration `json:"waivable_ns,omitempty"`
 	// Predecessors are the clusters that must yield to this one: see rival.go.
 	Predecessors []string `json:"predecessors,omitempty"`
+	Restoring    string   `json:"restoring,omitempty"` // see Facts
 	// Suspended says why the leader grants nothing, or is "".
 	Suspended string   `json:"suspended,omitempty"`
 	Problems  []string `json:"problems,omitempty"` // see problems.go
@@ -143,7 +144,7 @@ func (r *ReplicaReport) check() error {
 	if r.Roster != nil {
 		invalid := func(m Replica) bool { return !validReplica(m.Ref, m.Address, m.Zone) }
 		valid = valid && r.Cluster.Known() && len(r.Roster.Members) <= member.Max && r.Roster.Quiet <= quietMax &&
-			r.Roster.Waivable >= 0 && !slices.ContainsFunc(r.Roster.Members, invalid)
+			!slices.ContainsFunc(r.Roster.Members, invalid)
 	}
 	if !valid {
 		return errReport

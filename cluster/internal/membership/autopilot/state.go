@@ -25,9 +25,9 @@ type Config struct {
 	Interval time.Duration
 	// BootstrapWait is how long after its start a founder grants nothing: see form.go.
 	BootstrapWait time.Duration
-	// OwnTTL is the part of BootstrapWait that no restore ends: see first_wait.go.
-	OwnTTL time.Duration
-	// Alone means that there is no discovery, and so nothing to wait for.
+	// AwaitBackup makes a cluster that this replica helps to form wait for a restore.
+	AwaitBackup bool
+	// Alone means that there is no discovery, and so no other replica to wait for.
 	Alone bool
 	// Unconfirmed means that the data directory might be a copy: see moved.go.
 	Unconfirmed bool
@@ -44,9 +44,7 @@ type Config struct {
 	// Resumed means that the data directory already belonged to a cluster when the process started.
 	Resumed bool
 	// Awaited is what Awaiting last returned before the process started.
-	// Waivable is how much of that wait a restore ends.
-	Awaited  member.Ending
-	Waivable time.Duration
+	Awaited member.Ending
 	// Endings is the Pilot.Endings of the last replica that has left the data directory.
 	Endings []member.Ending
 	// Established means that MinReplicas have known of the directory's cluster.
@@ -113,8 +111,6 @@ type State struct {
 	endings []ending
 	unknown ending // of any predecessor that no replica knows of
 	twin    twin
-	// waivable is how much of unknown's wait a restore ends: see first_wait.go.
-	waivable time.Duration
 
 	returnedAt time.Duration // from the last outage or restart; see successor.go
 	// successor has outdated this cluster's sessions, and outlived is the last one that had.
@@ -183,7 +179,6 @@ func (s *State) Update(facts Facts) {
 	}
 	s.updateTerm()
 	s.updateClaim()
-	s.updateFirstWait()
 	s.updateProposal()
 	s.updateKept()
 	s.published = nil
@@ -203,6 +198,7 @@ func (s *State) Report() ReplicaReport {
 		Cluster: s.cluster, Proposing: s.forming.proposing, Promised: s.promised(), Kept: s.kept(),
 		Endings: s.knownEndings(), Reached: s.reached, Full: s.facts.Full, Stopping: s.stopping,
 		Successors: s.published, Unconfirmed: s.Unconfirmed, Last: s.Last, Steady: s.steady(),
+		AwaitBackup: s.AwaitBackup,
 	}
 	if s.leaving != staying {
 		r.LeavingFor = s.now - s.leavingSince
@@ -293,7 +289,6 @@ func (s *State) learnCluster(r *ReplicaReport) {
 		s.rosterAt, s.rosterCame, s.leaderAt = s.now, s.now, s.now
 		//fault:next-leader-skips-the-wait skip
 		s.unknown.quietUntil = s.now + r.Roster.Quiet
-		s.waivable = r.Roster.Waivable
 		//fault:leader-does-not-refute-the-claim skip
 		s.refuteLoss()
 	} else if r.Address == s.leader {

@@ -97,7 +97,6 @@ type Machine struct {
 	index          atomic.Uint64 // copy of facts.Applied, likewise
 	gracePeriod    atomic.Bool   // see Quiet
 	windsDown      atomic.Bool
-	restored       atomic.Bool
 	gaps           atomic.Pointer[publishedGaps]
 	proposing      atomic.Bool   // this node is the leader, so Apply returns outcomes
 	outcomeBuffers sync.Pool     // of *[]api.Outcome; see Applied.Recycle
@@ -188,9 +187,6 @@ func (m *Machine) publishLocked() {
 	m.index.Store(uint64(m.facts.Applied))
 	m.gracePeriod.Store(m.facts.GracePeriodEnd > m.facts.Now)
 	m.windsDown.Store(m.state.WindsDown())
-	if restored := m.state.Restored(); restored != m.restored.Load() {
-		m.restored.Store(restored)
-	}
 }
 
 // hasMessage reports whether an entry has published a message, for which Redis clients at any node
@@ -212,9 +208,6 @@ func (m *Machine) AppliedIndex() api.Index { return api.Index(m.index.Load()) }
 
 // InGracePeriod reports whether grants are suspended because a backup was recently restored.
 func (m *Machine) InGracePeriod() bool { return m.gracePeriod.Load() }
-
-// Restored is fsm.State.Restored. It does not block.
-func (m *Machine) Restored() bool { return m.restored.Load() }
 
 // WindsDown is fsm.State.WindsDown. It does not block.
 func (m *Machine) WindsDown() bool { return m.windsDown.Load() }

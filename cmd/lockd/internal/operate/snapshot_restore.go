@@ -32,21 +32,22 @@ the backup, and its holder can extend or release it. One that was released after
 the backup is held again. If it has no expiry, end it: "lockd revoke --force".
 
 Nothing at all is granted until the old leases must have expired. That is the
-longest of: any TTL in the backup, any hold without a session of up to 5 minutes,
---longest-ttl, and 10 seconds. The backup does not know about locks taken after
-it was saved, so set --longest-ttl if those can last longer.
+longest of: any TTL in the backup, any hold without a session of up to 5 minutes
+(but no detached lock), --longest-ttl, and 10 seconds. The backup does not know
+about later locks, so set --longest-ttl if those can last longer.
 
 --dry-run shows all of that, and needs no cluster. Run it before you erase
 anything. Then bootstrap the new cluster from empty data directories with
-"lockd serve --await-backup". Without that flag it would grant locks while old
-clients still hold theirs. A cluster that has ever been used needs --force, and
-must have no locks, values, etcd keys or jobs left (see "lockd jobs --all").
-No cluster accepts its own backup. A fleet without data directories refuses a
-backup with values or long holds, unless --ephemeral accepts their loss.
+"lockd serve --await-backup", or with AwaitBackup in Go. Otherwise it would
+grant locks while old clients still hold theirs. A cluster that has ever been
+used needs --force, and must have no locks, values, etcd keys or jobs left (see
+"lockd jobs --all"). No cluster accepts its own backup. A fleet without data
+directories refuses a backup with values or long holds, unless --ephemeral
+accepts their loss.
 
-Unless it is a fleet, an unused cluster stops granting even if FILE is
-unreadable, until a restore succeeds. With --await-backup it takes the backup's
-feature level, so you can still roll back an upgrade that was not finalized.
+An unused cluster stops granting even if FILE is unreadable, until a restore
+succeeds. With --await-backup it takes the backup's feature level, so you can
+still roll back an upgrade that was not finalized.
 
 New tokens exceed the backup's. They exceed those issued after it only if the
 new cluster's clocks are not behind the lost one's, which lockd cannot check.
