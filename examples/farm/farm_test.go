@@ -26,7 +26,8 @@ type testFarm struct {
 func withFarm(t *testing.T, test func(*testing.T, *testFarm)) {
 	t.Setenv("LOCKD_DATA_DIR", "/data/lockd") // as in kubernetes.yaml; nothing is written there
 	synctest.Test(t, func(t *testing.T) {
-		f := &testFarm{t: t, service: locktest.NewFor(t, config(false))}
+		service := locktest.NewFor(t, config(false))
+		f := &testFarm{t: t, service: service}
 		f.locks = f.service.Client()
 		f.enqueue = func(_ context.Context, b build) error {
 			f.queue = append(f.queue, b)

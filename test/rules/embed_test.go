@@ -79,7 +79,8 @@ func sample(ctx context.Context, key []byte, bill func(context.Context, lockapi.
 func TestEmbeddingSnippets(t *testing.T) {
 	t.Chdir(treeRoot)
 	for page, paths := range map[string][]string{
-		"docs/guide/embedding.md":                    {"examples/fleet/main.go", "examples/linearizable_test.go"},
+		"docs/guide/embedding.md": {"examples/fleet/main.go", "examples/farm/main.go", "examples/farm/farm_test.go"},
+
 		"docs/reference/embedded-nodes.md":           {"examples/embed/main.go", "test/external/linked/hclog/hclog_test.go"},
 		"docs/guide/go.md#Fence a row in PostgreSQL": {"test/external/linked/postgresql/guide_test.go"},
 	} {
