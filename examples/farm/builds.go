@@ -60,25 +60,30 @@ func (f *farm) startBuild(ctx context.Context, id string, need int) error {
 	if err != nil {
 		return err
 	}
-	defer license.Release(ctx) // does nothing after a handoff
+	defer release(ctx, license)
 	devices, err := f.locks.All(pool...).WithNeed(need).Acquire(waiting)
 	if err != nil {
 		return err
 	}
-	defer devices.Release(ctx)
+	defer release(ctx, devices)
 	// The read lock comes last, so that a freeze waits only for builds that have started. In one
 	// All with the license, it would also block other readers while no license is free.
 	unfrozen, err := f.locks.RWMutex("freeze").RAcquire(waiting)
 	if err != nil {
 		return err
 	}
-	defer unfrozen.Release(ctx)
+	defer release(ctx, unfrozen)
 
 	b := build{ID: id}
 	for _, device := range devices.Held() {
 		b.Devices = append(b.Devices, device.Name)
 	}
 	return f.handOff(ctx, b, license, devices, unfrozen)
+}
+
+// release frees a lock under which no work has run. It does nothing after a handoff.
+func release(ctx context.Context, grant *lockapi.Grant) {
+	_ = grant.Release(ctx) // after an error, the client retries in the background
 }
 
 // handOff enqueues b with a ticket for each grant. If that fails, each HandOff discards its ticket.

@@ -5,10 +5,14 @@ import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Client, HoldEndedError, UnavailableError } from 'lockd';
 
+/** @import { Grant } from 'lockd' */
+/** @typedef {{ id: string, devices: string[], tickets: string[] }} Build */
+
 const client = new Client();
 const running = new Set();
-const log = text => console.error(new Date().toISOString(), text);
+const log = (/** @type {string} */ text) => console.error(new Date().toISOString(), text);
 
+/** @param {Build} build @param {Grant} grant */
 async function compile({ devices }, { signal, token }) {
   log(`INFO building token=${token} devices=${devices}`);
   try {
@@ -18,18 +22,23 @@ async function compile({ devices }, { signal, token }) {
   }
 }
 
-// Calls work under all tickets. Their locks are freed if it succeeds, and stay held if it fails.
-function resume([ticket, ...rest], work, within) {
-  const next = grant => (rest.length > 0 ? resume(rest, work, grant) : work(grant));
+/**
+ * Compiles under all tickets. Their locks are freed if that succeeds, and stay held if it fails.
+ * @param {Build} build @param {string[]} tickets @param {Grant} [within] @returns {Promise<void>}
+ */
+function resume(build, [ticket, ...rest], within) {
+  /** @param {Grant} grant */
+  const next = grant => (rest.length > 0 ? resume(build, rest, grant) : compile(build, grant));
   return client.resume(ticket).run(next, { within });
 }
 
+/** @param {Build} build */
 async function run(build) {
   for (let failures = 0; failures < 3; await sleep(1000)) {
     try {
-      return await resume(build.tickets, grant => compile(build, grant));
+      return await resume(build, build.tickets);
     } catch (error) {
-      log(`WARN build ${build.id}: ${error.message}`);
+      log(`WARN build ${build.id}: ${error}`);
       if (error instanceof HoldEndedError) {
         break; // a ticket has expired, or was revoked
       }
@@ -42,10 +51,10 @@ async function run(build) {
 }
 
 const server = createServer(async (request, response) => {
-  const build = await json(request).catch(() => null);
+  const build = /** @type {Build | null} */ (await json(request).catch(() => null));
   response.writeHead(build ? 202 : 400).end();
   if (build) {
-    const done = run(build).catch(error => log(`ERROR build ${build.id}: ${error.message}`));
+    const done = run(build).catch(error => log(`ERROR build ${build.id}: ${error}`));
     running.add(done);
     await done;
     running.delete(done);

@@ -56,7 +56,8 @@ func TestExamplesOnAnAPIServer(t *testing.T) {
 				continue
 			}
 			privileged := strings.Replace(object, "runAsNonRoot: true", "runAsNonRoot: false", 1)
-			if problem := api.send(http.MethodPost, paths[kind]+dryRun, privileged); !strings.Contains(problem, "PodSecurity") {
+			problem := api.send(http.MethodPost, paths[kind]+dryRun, privileged)
+			if !strings.Contains(problem, "PodSecurity") {
 				t.Errorf("%s: the profile is not checked: %q", example, problem)
 			}
 		}

@@ -48,7 +48,8 @@ func TestExamplesKeepTheirState(t *testing.T) {
 		if set.PodManagementPolicy != appsv1.ParallelPodManagement {
 			t.Errorf("%s: got the policy %q; want Parallel", example, set.PodManagementPolicy)
 		}
-		if p := set.PersistentVolumeClaimRetentionPolicy; p == nil || p.WhenScaled != "Retain" || p.WhenDeleted != "Retain" {
+		p := set.PersistentVolumeClaimRetentionPolicy
+		if p == nil || p.WhenScaled != "Retain" || p.WhenDeleted != "Retain" {
 			t.Errorf("%s: got the retention %v; want Retain for both", example, p)
 		}
 		mount := container.VolumeMounts[0]

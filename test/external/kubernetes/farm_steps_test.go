@@ -61,7 +61,9 @@ func (f *farm) restart() {
 func (f *farm) restore() {
 	lost, recall := f.cluster.ClusterID, f.leaveState()
 	disconnect := f.forward(forwardToFarm)
-	f.show("lockd snapshot save farm.backup --endpoints-only")
+	// The backup has a build's tickets, which no worker will resume after the restore.
+	f.Log(f.await(`lockd snapshot save farm.backup --endpoints-only
+		lockd snapshot restore farm.backup --dry-run | grep ^licenses`))
 	disconnect()
 
 	f.show("lockd snapshot restore farm.backup --dry-run\n" + stopAll("farm") + `kubectl delete pvc -l app=farm
