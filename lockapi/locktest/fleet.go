@@ -12,7 +12,9 @@ import (
 
 // A FleetConfig is a [github.com/lockd-io/lockd/cluster/fleet.Config].
 type FleetConfig interface {
-	// Profile is not for programs to implement: its types can change in a minor release.
+	// Profile is not for programs to implement or call.
+	//
+	// Experimental: it can change or be removed in a minor release.
 	Profile() (lasting.Fleet, lockapi.Options)
 }
 
