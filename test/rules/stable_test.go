@@ -55,7 +55,9 @@ func TestPackagesAreListed(t *testing.T) {
 
 // passedAlong lists the unstable types that stable declarations may name. An application hands them
 // from one lockd package to another, or else uses an API that is documented as unstable.
-var passedAlong = []string{"admin.Node", "backend.Backend", "host.Extension", "host.Host", "transport.Port"}
+var passedAlong = []string{
+	"admin.Node", "backend.Backend", "host.Extension", "host.Host", "lasting.Fleet", "transport.Port",
+}
 
 // If a stable declaration mentioned another type of lockd's, a permitted change to that type could
 // break applications.
