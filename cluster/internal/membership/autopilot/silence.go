@@ -60,11 +60,18 @@ func (s *State) isDead(m Replica) bool {
 	return m.Silent > patience*s.Interval
 }
 
-// restartFor is how long a deployment can take to restart a replica, in intervals.
-const restartFor = 60
+// In intervals.
+const (
+	// restartFor is how long a deployment can take to restart a replica.
+	restartFor = 60
+	// moveFor is how long Raft can still dial the old address of a member that has reported from a
+	// new one, while the move is being checked.
+	moveFor = 3
+)
 
 // AwaitsRestart reports whether a member's silence is no cause for a warning yet: its last word was
-// that it is stopping, or this replica has restarted too, and has not heard from it since.
+// that it is stopping, or this replica has restarted too, and has not heard from it since, or the
+// member has only just appeared at its address.
 func (s *State) AwaitsRestart(who member.Ref) bool {
 	var last *contact
 	for _, c := range s.contacts { // a replica can have moved
@@ -75,5 +82,5 @@ func (s *State) AwaitsRestart(who member.Ref) bool {
 	if last == nil {
 		return s.Resumed && s.within(0, restartFor)
 	}
-	return last.Stopping && s.within(last.at, restartFor)
+	return last.Stopping && s.within(last.at, restartFor) || s.within(last.since, moveFor)
 }

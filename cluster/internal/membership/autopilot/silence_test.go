@@ -22,6 +22,8 @@ func TestRestartIsAwaitedOnlyWithEvidence(t *testing.T) {
 	s.pass(s.Interval)
 	running.Address = "elsewhere"
 	s.Receive(running)
+	assert.True(t, s.AwaitsRestart(ref("b")), "while its move is checked")
+	s.pass((moveFor + 1) * s.Interval)
 	assert.False(t, s.AwaitsRestart(ref("b")), "once it is back")
 }
 
@@ -29,6 +31,7 @@ func TestRestartIsAwaitedOnlyWithEvidence(t *testing.T) {
 func TestRestartedReplicaAwaitsTheOthers(t *testing.T) {
 	s := NewState(Config{Interval: time.Second, Resumed: true})
 	s.Receive(s.reportOf("b"))
+	s.Advance((moveFor + 1) * s.Interval)
 	assert.False(t, s.AwaitsRestart(ref("b")))
 	assert.True(t, s.AwaitsRestart(ref("c")))
 	s.Advance((restartFor + 1) * s.Interval)
