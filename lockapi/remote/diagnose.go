@@ -256,7 +256,8 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 		return "no node of this build was found", "build the client and the nodes from the same version of lockd"
 	case some(needsTLS), some(is(dial.ErrClear)):
 		return insecure, "specify the cluster's CA: --ca FILE, ?ca=FILE in a URL, or ca in client.json. " +
-			"For a fleet, set LOCKD_FLEET_KEY or --fleet-key-file instead"
+			"For a fleet, set LOCKD_FLEET_KEY or --fleet-key-file instead, with LOCKD_ENDPOINTS or --endpoints " +
+			"and no URL"
 	case some(func(err error) bool { return strings.Contains(err.Error(), phrase.UsesFleetKey) }):
 		return insecure, "unless these nodes are a fleet, unset LOCKD_FLEET_KEY and LOCKD_FLEET_KEY_FILE, " +
 			"and omit --fleet-key-file"
