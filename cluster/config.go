@@ -441,9 +441,12 @@ func canBind(listen, bound string) bool {
 func (n *Node) warnOfDirectory() {
 	isMember := n.identity.ClusterID().Known()
 	if n.cfg.AwaitBackup && isMember {
+		steps := docs.At + "docs/operate/runbook.md#recover-from-quorum-loss"
+		if n.cfg.Voters > 0 {
+			steps = docs.At + "docs/guide/fleet-backup.md"
+		}
 		n.warn("await-backup has no effect, because this node is already a member: remove the setting. " +
-			"To replace a lost cluster, save this node's data first: see " +
-			docs.At + "docs/operate/runbook.md#recover-from-quorum-loss")
+			"To replace a lost cluster, save this node's data first: see " + steps)
 	}
 	if n.cfg.Moved && !isMember && n.cfg.Voters == 0 {
 		n.warn("moved has no effect, because the data directory belongs to no cluster: " +

@@ -36,8 +36,13 @@ func (l fleetLifecycle) recover(r admin.Recovery) (admin.RecoveryPlan, error) {
 		o.LongestTTL = max(o.LongestTTL, roster.LongestLease)
 	}
 	var plan backup.Plan
+	var logEnds time.Time
 	if r.DryRun {
-		plan = backup.PlanOf(n.stateOnDisk(), o)
+		state := n.stateOnDisk()
+		if at := fsm.TimeOfFloor(state.Floor()); at > 0 {
+			logEnds = time.Unix(0, int64(at)).UTC()
+		}
+		plan = backup.PlanOf(state, o)
 		plan.Grace = max(plan.Grace, l.pilot.QuietFor()) // no option shortens a wait that has begun
 	} else {
 		plan = backup.PlanOf(fsm.New(), o) // the restore adds the leases in the log
@@ -52,7 +57,7 @@ func (l fleetLifecycle) recover(r admin.Recovery) (admin.RecoveryPlan, error) {
 	}
 	return admin.RecoveryPlan{
 		GraceMS: plan.Grace.Milliseconds(), Values: plan.Values, Jobs: plan.Jobs, Keys: plan.Keys,
-		Holds: len(plan.Holds), MinReplicas: minReplicas,
+		Holds: len(plan.Holds), MinReplicas: minReplicas, LogEnds: logEnds,
 	}, nil
 }
 

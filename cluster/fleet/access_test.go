@@ -5,15 +5,18 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/cluster/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/bubble"
+	"github.com/lockd-io/lockd/transport/serving/jsondoc"
 )
 
 // The policy restricts a worker, but not the replica. A denial is recorded wherever Config says.
@@ -54,6 +57,29 @@ func TestPolicyAndAudit(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Under a policy, a spare relays no read, so the command must go to a member by itself.
+//
+//fault:read-stops-at-a-spare
+func TestCommandReadsThroughASpare(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		policy := filepath.Join(t.TempDir(), "policy.yaml")
+		rules := `identities: [{name: fleet, certificates: [fleet], rules: [{prefix: "", rights: [admin, read]}]}]`
+		require.NoError(t, os.WriteFile(policy, []byte(rules+"\n"), 0o600))
+		f := newTestFleet(t, func(c *Config) { c.PolicyFile, c.PublicHandler = policy, false })
+		all := f.start(6)
+		f.awaitShape(all, 3, 2)
+		spare := all[slices.IndexFunc(all, func(r *testReplica) bool { return r.status().Fleet.Spare })]
+		credentials, err := spare.config.keys().Client("fleet")
+		require.NoError(t, err)
+		options := remote.Options{Credentials: credentials, Dial: f.host.Dial}
+		nodes, err := operator.Open([]string{spare.config.Listen}, options)
+		require.NoError(t, err)
+		defer nodes.Close()
+		_, _, err = operator.Fetch[jsondoc.Clients](f.context(), nodes, "/v1/sessions", "sessions")
+		require.NoError(t, err)
+	})
 }
 
 // namedWorker returns a client with a certificate that a policy can name.

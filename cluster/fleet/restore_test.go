@@ -109,6 +109,29 @@ func TestAwaitingFleetCanClose(t *testing.T) {
 	})
 }
 
+// A replica that was scaled away has a log that can be older than the backup. The operator must
+// learn which replica is in the way, and how old that log is.
+func TestOldDirectoryBesideAnAwaitingFleet(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newTestFleet(t, withoutLeaveOnClose)
+		all := f.start(4)
+		f.awaitShape(all, 3, 1)
+		f.token(all[3])
+		stopped := time.Now()
+		f.leave(all[3])
+		time.Sleep(time.Minute)
+		f.crash(all[:3]...)
+
+		f.config = func(c *Config) { c.LeaveOnClose, c.AwaitBackup = false, true }
+		f.listed = []string{all[3].config.Listen}
+		old, empty := f.launch(all[3].config), f.launch(f.list())
+		f.awaitWaiting(empty, "while a replica has its directory ("+old.config.Listen+")")
+		plan, err := old.Admin().Recover(admin.Recovery{DryRun: true})
+		require.NoError(t, err)
+		assert.WithinDuration(t, stopped, plan.LogEnds, 10*time.Second)
+	})
+}
+
 // Without a backup, the cluster has all the features of a new one.
 func TestAwaitingWithoutABackup(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 )
@@ -44,4 +45,6 @@ type RecoveryPlan struct {
 	Keys        int   `json:"keys"`  // etcd keys without a lease
 	Holds       int   `json:"holds"` // without a session
 	MinReplicas int   `json:"min_replicas"`
+	// LogEnds is about when the replica's log got its last entry, or zero if that is unknown.
+	LogEnds time.Time `json:"log_ends,omitzero"`
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -101,8 +102,28 @@ func Fetch[T any](ctx context.Context, c *Client, path, field string, preferred 
 		}
 		failed = append(failed, remote.EndpointError{Endpoint: endpoint, Err: err})
 	}
+	//fault:read-stops-at-a-spare false
+	if member, found := c.memberBehind(ctx, failed); found {
+		if decoded, raw, err := fetch[T](ctx, c, member, request{path: path}, field); err == nil {
+			return decoded, raw, nil
+		}
+	}
 	var none T
 	return none, nil, AllFailed(failed)
+}
+
+// memberBehind returns the leader if an endpoint is a spare, which under a policy relays no read.
+func (c *Client) memberBehind(ctx context.Context, failed []remote.EndpointError) (_ target, found bool) {
+	for _, f := range failed {
+		if !errors.As(f.Err, new(*nodeError)) || !errors.Is(f.Err, backend.ErrUnavailable) {
+			continue
+		}
+		if n := c.probe(ctx, target{f.Endpoint, f.Endpoint}); n.status.Fleet != nil && n.status.Fleet.Spare {
+			best := c.improve(ctx, n)
+			return best.target, best != n
+		}
+	}
+	return target{}, false
 }
 
 // OKToStop asks the leader or, without one, another node whether the cluster would keep granting

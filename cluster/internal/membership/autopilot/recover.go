@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
@@ -170,6 +171,20 @@ func (s *State) updateKept() {
 	}
 }
 
+// keepers returns the addresses of the replicas that have a member's directory of this one's
+// cluster.
+func (s *State) keepers() (addresses []string) {
+	if s.isMember() {
+		addresses = append(addresses, s.Address)
+	}
+	for address, c := range s.contacts {
+		if c.Member && c.Cluster == s.cluster && s.within(c.at, listingLag) {
+			addresses = append(addresses, address)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(addresses)))
+}
+
 // quorumLoss explains why a known cluster has no leader.
 func (s *State) quorumLoss() string {
 	switch {
@@ -177,6 +192,10 @@ func (s *State) quorumLoss() string {
 		return "recovering: " + cmp.Or(s.doubtOfLoss(), "waiting for the operator's command")
 	case !s.isLeaderless():
 		return fmt.Sprintf("looking for the leader of cluster %s", s.cluster)
+	case s.AwaitBackup && len(s.keepers()) > 0:
+		return fmt.Sprintf("cluster %s has no leader, and no new cluster can await a backup while a replica has its "+
+			"directory (%s): empty the directories of all replicas, or see lockd fleet recover --dry-run", s.cluster,
+			strings.Join(s.keepers(), ", "))
 	}
 	return fmt.Sprintf("cluster %s has no leader, and has probably lost quorum: restart its missing voters, "+
 		"or see lockd fleet recover --dry-run", s.cluster)

@@ -220,6 +220,10 @@ func (r *recovery) plan(ctx context.Context, nodes *operator.Client, found *surv
 	} else {
 		fmt.Fprintf(r.out, "replica %s has the best log, up to entry %d\n", cli.Printable(best.Node), best.Fleet.LastIndex)
 	}
+	if !plan.LogEnds.IsZero() { // a replica that was scaled away long ago still has a log
+		fmt.Fprintf(r.out, "that log ends at about %s: if you have a later backup, restore it instead\n",
+			plan.LogEnds.Local().Format(time.DateTime))
+	}
 	printKept(r.out, plan)
 	if running := found.running(); running < plan.MinReplicas {
 		return refusal("a new cluster needs %d replicas, and only %d responded. "+

@@ -165,6 +165,8 @@ func (h *holdCommand) chooseKey(ctx context.Context, cluster manualHolder) (must
 // hint says what to do about a lock that is held by another holder.
 func (h *holdCommand) hint(lock *api.LockView) string {
 	switch {
+	case h.by.Mine && h.by.KeyOf(lock) != "":
+		return "; it was taken under another identity, as before a policy: end it with lockd free --force"
 	case h.by.Key == "" && h.by.KeyOf(lock) != "":
 		return "; if that is your hold, use --mine to change it"
 	case h.Wait > 0:

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
+	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
 const restoreHelp = `Make a new cluster the successor of a lost one. Values, jobs and etcd keys
@@ -82,7 +84,7 @@ func newSnapshotRestore() *cobra.Command {
 			}
 			r := restoreReport{DryRun: dryRun, Origin: b.Origin, plan: planOf(b, o)}
 			if !dryRun {
-				done, err := sendChosen(command.Context(), &f, args, b, o)
+				done, err := sendChosen(command, &f, args, b, o)
 				if err != nil {
 					return err
 				}
@@ -158,9 +160,9 @@ func isUnreadable(err error) bool {
 // learn that it replaces another, and would grant the locks that the old clients still hold.
 func sendUnreadable(command *cobra.Command, f *operatorFlags, path string, o admin.Restore, why error) error {
 	fmt.Fprintf(command.ErrOrStderr(),
-		"lockd: %s; sending it anyway, so that an unused cluster with fixed members stops granting\n",
+		"lockd: %s; sending it anyway, so that a new cluster grants nothing until a restore succeeds\n",
 		cli.PrintableLines(why.Error()))
-	if _, err := sendFile(command.Context(), f, path, o); err != nil {
+	if _, err := sendFile(command, f, path, o); err != nil {
 		return cli.Error(cli.ExitFailure, err)
 	}
 	fmt.Fprintln(command.ErrOrStderr(), "lockd: the cluster has restored the backup: to see what it has kept, run "+
@@ -171,34 +173,42 @@ func sendUnreadable(command *cobra.Command, f *operatorFlags, path string, o adm
 // sendChosen restores the result of chosenBackup. It sends an earlier backup as converted, without
 // the dropped holds, which a node would refuse.
 func sendChosen(
-	ctx context.Context, f *operatorFlags, args []string, b backup.Backup, o admin.Restore,
+	command *cobra.Command, f *operatorFlags, args []string, b backup.Backup, o admin.Restore,
 ) (admin.Restored, error) {
 	switch {
 	case o.NoBackup:
-		return sendBackup(ctx, f, nil, o)
+		return sendBackup(command, f, nil, o)
 	case b.Conversion == nil:
-		return sendFile(ctx, f, args[0], o)
+		return sendFile(command, f, args[0], o)
 	}
 	var converted bytes.Buffer
 	if err := backup.Write(&converted, b.Origin, b.State.View()); err != nil {
 		return admin.Restored{}, err
 	}
-	return sendBackup(ctx, f, &converted, o)
+	return sendBackup(command, f, &converted, o)
 }
 
-func sendFile(ctx context.Context, f *operatorFlags, path string, o admin.Restore) (admin.Restored, error) {
+func sendFile(command *cobra.Command, f *operatorFlags, path string, o admin.Restore) (admin.Restored, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return admin.Restored{}, err
 	}
 	defer file.Close()
-	return sendBackup(ctx, f, file, o)
+	return sendBackup(command, f, file, o)
 }
 
 func sendBackup(
-	ctx context.Context, f *operatorFlags, from io.Reader, o admin.Restore,
+	command *cobra.Command, f *operatorFlags, from io.Reader, o admin.Restore,
 ) (done admin.Restored, err error) {
-	err = f.operate(ctx, func(ctx context.Context, cluster *operator.Client) error {
+	err = f.operate(command.Context(), func(ctx context.Context, cluster *operator.Client) error {
+		status, err := cluster.Status(ctx)
+		if errors.As(err, new(*remote.UnreachedError)) {
+			return fmt.Errorf("restore: %w", err)
+		}
+		if err == nil && status.Leader == "" { // the request waits for one
+			fmt.Fprintf(command.ErrOrStderr(), "lockd: waiting for a leader: %s\n",
+				cli.PrintableLines(cmp.Or(status.Waiting, "see lockd status")))
+		}
 		done, err = cluster.RestoreSnapshot(ctx, from, o)
 		return err
 	})
