@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"bytes"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/plumbing/backup"
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -44,7 +48,10 @@ func TestOutdatedBuildIsRefused(t *testing.T) { bubble.Test(t, testOutdatedBuild
 
 func testOutdatedBuildIsRefused(t *testing.T) {
 	w := newAwaitingCluster(t, 3) // only such a cluster starts at the first level
-	_, err := w.nodes["a"].RestoreSnapshot(w.ctx(), nil, admin.Restore{NoBackup: true, ClientsStopped: true})
+	var saved bytes.Buffer
+	origin := backup.Origin{ClusterID: strings.Repeat("1", 32), SavedAt: time.Now()}
+	require.NoError(t, backup.Write(&saved, origin, fsm.NewAt(api.LevelFirst).View()))
+	_, err := w.nodes["a"].RestoreSnapshot(w.ctx(), &saved, admin.Restore{ClientsStopped: true})
 	require.NoError(t, err)
 	require.Equal(t, api.LevelFirst, w.leader().machine.Level())
 

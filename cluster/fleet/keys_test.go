@@ -64,6 +64,10 @@ func TestPrivateReplicaSaysWhatToSet(t *testing.T) {
 			assert.EqualError(t, why, "cannot connect to a node at "+address+": "+pki.AloneRefusal)
 		})
 	}
+	// A reset can overtake one client's alert, but this one dials again.
+	b, err := remote.Open([]string{address}, remote.Options{Credentials: keyed})
+	require.NoError(t, err)
+	defer b.Close()
 	kit.WaitFor(t, "the replica's own warning", func() bool { return strings.Contains(log.String(), "set Key") })
 	assert.NotContains(t, log.String(), "retired key")
 }

@@ -19,6 +19,7 @@ test('a response is complete only with its last byte', () => {
           bridge: undefined,
           cluster: 'c1',
           fleet: undefined,
+          obstacle: undefined,
           role: 'draining',
           members: ['a:1', 'b:2'],
         },

@@ -68,7 +68,10 @@ func roundTrip[T any](t *testing.T, transmit func(*T) T) {
 
 func TestMessagesKeepEveryField(t *testing.T) {
 	roundTrip(t, func(q *backend.Query) backend.Query { return QueryOf(QueryRequest(*q)) })
-	roundTrip(t, func(s *admin.Status) admin.Status { return StatusOf(StatusResponse(*s)) })
+	roundTrip(t, func(s *admin.Status) admin.Status {
+		s.Obstacle = "" // Hello carries it
+		return StatusOf(StatusResponse(*s))
+	})
 	roundTrip(t, func(v *backend.View) backend.View {
 		*v = backend.View{Index: v.Index, At: v.At, More: v.More, Locks: v.Locks}
 		return ViewOf(ViewResponse(*v))

@@ -28,6 +28,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
@@ -83,6 +84,8 @@ type Record struct {
 	Last member.ClusterID `json:"last,omitzero"`
 	// Awaited is an earlier cluster of this fleet whose leases might not have expired yet.
 	Awaited member.Ending `json:"awaited,omitzero"`
+	// Waivable is reserved. Version 0.2.0 shortens Awaited by it, so it is cleared with each change.
+	Waivable time.Duration `json:"waivable_ns,omitempty"`
 	// Retired means that the node has given up this directory's contents: see StartOver. It is
 	// never modified in place.
 	Retired *member.Retirement `json:"retired,omitempty"`
@@ -148,6 +151,7 @@ func (s Record) Equal(t Record) bool {
 	return s.Version == t.Version && s.Ref == t.Ref && s.Cluster == t.Cluster && s.Seen == t.Seen &&
 		s.Last == t.Last && s.Retired == t.Retired && s.Awaited == t.Awaited && s.Previous == t.Previous &&
 		s.Address == t.Address && slices.Equal(s.Endings, t.Endings) && s.Established == t.Established &&
+		s.Waivable == t.Waivable &&
 		s.Promised == t.Promised && s.AwaitBackup == t.AwaitBackup && slices.Equal(s.InitialMembers, t.InitialMembers)
 }
 

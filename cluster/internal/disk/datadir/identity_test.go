@@ -220,6 +220,7 @@ func TestEveryFieldOfARecordCounts(t *testing.T) {
 		func(r *Record) { r.Established = true },
 		func(r *Record) { r.Seen.Cluster[0]++ },
 		func(r *Record) { r.Awaited.Token++ },
+		func(r *Record) { r.Waivable++ },
 		func(r *Record) { r.Retired = new(member.Retirement) },
 		func(r *Record) { r.Previous.LastIndex++ },
 		func(r *Record) { r.Address = "a:1" },

@@ -58,7 +58,7 @@ func (d *decisions) store(r *datadir.Record) {
 	// The wait shrinks in every round, which is not worth a write.
 	if next := d.awaiting; next.Cluster != r.Awaited.Cluster || next.Lost != r.Awaited.Lost ||
 		(next.Quiet > 0) != (r.Awaited.Quiet > 0) || next.Quiet > r.Awaited.Quiet {
-		r.Awaited = next
+		r.Awaited, r.Waivable = next, 0
 	}
 	if !r.Cluster.Known() {
 		r.Seen = datadir.Sighting{Cluster: d.cluster}

@@ -85,6 +85,8 @@ type Roster struct {
 	LongestLease time.Duration `json:"longest_lease_ns"`
 	// Quiet is how much longer the leases of an unknown predecessor can last: see form.go.
 	Quiet time.Duration `json:"quiet_ns,omitempty"`
+	// Waivable is reserved. Only version 0.2.0 sets it.
+	Waivable time.Duration `json:"waivable_ns,omitempty"`
 	// Predecessors are the clusters that must yield to this one: see rival.go.
 	Predecessors []string `json:"predecessors,omitempty"`
 	Restoring    string   `json:"restoring,omitempty"` // see Facts
