@@ -2,8 +2,11 @@ package fleet
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -64,10 +67,12 @@ func TestPrivateReplicaSaysWhatToSet(t *testing.T) {
 			assert.EqualError(t, why, "cannot connect to a node at "+address+": "+pki.AloneRefusal)
 		})
 	}
-	// A reset can overtake one client's alert, but this one dials again.
-	b, err := remote.Open([]string{address}, remote.Options{Credentials: keyed})
+	// On a busy host, a reset overtakes those clients' alerts. This connection stays open.
+	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
 	require.NoError(t, err)
-	defer b.Close()
+	defer conn.Close()
+	distrusting := &tls.Config{ServerName: "127.0.0.1", RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}
+	require.Error(t, tls.Client(conn, distrusting).HandshakeContext(t.Context()))
 	kit.WaitFor(t, "the replica's own warning", func() bool { return strings.Contains(log.String(), "set Key") })
 	assert.NotContains(t, log.String(), "retired key")
 }

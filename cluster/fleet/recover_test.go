@@ -116,6 +116,8 @@ func testRecoveryTakesARestoresOptions(t *testing.T) {
 	survivor = f.launch(survivor.config)
 	plan, err := survivor.Admin().Recover(admin.Recovery{DryRun: true})
 	require.NoError(t, err)
+	require.WithinDuration(t, time.Now(), plan.LogEnds, time.Minute)
+	plan.LogEnds = time.Time{}
 	require.Equal(t, admin.RecoveryPlan{GraceMS: time.Hour.Milliseconds(), Values: 1, MinReplicas: 1}, plan)
 
 	const minToken = api.FloorLimit / 2

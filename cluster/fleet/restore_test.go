@@ -86,6 +86,7 @@ func TestFleetAwaitsABackup(t *testing.T) {
 
 // The wait is in the log, so it outlasts the setting and the replicas that had it.
 func TestAwaitingOutlastsARollout(t *testing.T) {
+	kit.Large(t)
 	bubble.Test(t, func(t *testing.T) {
 		f := newTestFleet(t, nil)
 		saved, _ := f.lostFleet()
@@ -112,6 +113,7 @@ func TestAwaitingFleetCanClose(t *testing.T) {
 // A replica that was scaled away has a log that can be older than the backup. The operator must
 // learn which replica is in the way, and how old that log is.
 func TestOldDirectoryBesideAnAwaitingFleet(t *testing.T) {
+	kit.Large(t)
 	bubble.Test(t, func(t *testing.T) {
 		f := newTestFleet(t, withoutLeaveOnClose)
 		all := f.start(4)
