@@ -149,11 +149,12 @@ func (l *laptop) intercept() []byte {
 	listener, err := net.Listen("tcp", l.workers)
 	require.NoError(l.t, err)
 	messages := make(chan []byte, 1)
-	go http.Serve(listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	accept := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		message, _ := io.ReadAll(r.Body) // the worker rejects an incomplete one
 		messages <- message
 		w.WriteHeader(http.StatusAccepted)
-	}))
+	})
+	go func() { _ = http.Serve(listener, accept) }() // until the listener is closed
 	defer listener.Close()
 	require.Equal(l.t, http.StatusOK, l.build(""))
 	return <-messages

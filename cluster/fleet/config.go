@@ -34,8 +34,8 @@ type Config struct {
 
 	// Alone runs a single replica, as on a laptop, which grants its first lock immediately. It
 	// excludes no other replica, so Open fails if Client.Require asks for more than SurvivesClient.
-	// Do not derive Alone from an empty variable: in a deployment that has lost that variable, every
-	// replica would grant every lock. In all else, it accepts and refuses what a fleet does.
+	// Do not derive Alone from an empty variable: in a deployment that has lost that variable,
+	// every replica would grant every lock. In all else, it accepts and refuses what a fleet does.
 	//
 	// With a Key, workers and the lockd command connect as they do to a fleet. The replica then
 	// listens only on loopback, at 127.0.0.1:7600 by default, and logs a warning. Without a Key, no

@@ -84,7 +84,7 @@ type Record struct {
 	Last member.ClusterID `json:"last,omitzero"`
 	// Awaited is an earlier cluster of this fleet whose leases might not have expired yet.
 	Awaited member.Ending `json:"awaited,omitzero"`
-	// Waivable is reserved. Version 0.2.0 shortens Awaited by it, so it is cleared with each change.
+	// Waivable is reserved. Version 0.2.0 shortens Awaited by it, so each change clears it.
 	Waivable time.Duration `json:"waivable_ns,omitempty"`
 	// Retired means that the node has given up this directory's contents: see StartOver. It is
 	// never modified in place.

@@ -43,7 +43,7 @@ type Node interface {
 	// Supersede commits that another cluster is among this one's Facts.Predecessors.
 	Supersede(context.Context, member.ClusterID) error
 	LongestLease() time.Duration
-	// Stores reports whether the cluster has stored values, tickets or long holds without a session.
+	// Stores reports whether the cluster has stored values, tickets or long sessionless holds.
 	Stores() bool
 	// WindDown stops all granting for as long as this node leads, and tells the holders to stop. It
 	// returns how many locks are still held. Sessions then expire even during a suspension.
