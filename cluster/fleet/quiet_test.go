@@ -1,7 +1,9 @@
 package fleet
 
 import (
+	"flag"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"testing"
@@ -20,6 +22,12 @@ const (
 	// aftermath outlasts the delays with which the replicas report a problem.
 	aftermath = 15 * time.Second
 )
+
+// Each case runs a fleet under load for minutes of virtual time, which takes seconds of CPU time.
+var allCases = flag.Bool("all-cases", false, "run every case of the tests of warnings and of scaling")
+
+// usualRoutines are those that run without -all-cases.
+var usualRoutines = []string{"start 20s apart", "roll in place", "restart voter of 3 after 15s", "scale out and in"}
 
 // Positions in service.byRole.
 var roles = map[string]int{"leader": 0, "voter": 1, "standby": 3, "spare": 5}
@@ -114,11 +122,15 @@ func restartAfter(s *service, pause time.Duration, some ...*testReplica) {
 // Warnings and errors alert an operator, so a fleet in which nothing fails must log none.
 func TestHealthyFleetLogsNoWarning(t *testing.T) {
 	kit.Large(t)
-	for name, routine := range routines() {
+	all, names := routines(), usualRoutines
+	if *allCases {
+		names = slices.Sorted(maps.Keys(all))
+	}
+	for _, name := range names {
 		for _, keeps := range []bool{false, true} {
 			bubble.Run(t, fmt.Sprint(name, ",DataDir=", keeps), func(t *testing.T) {
 				s := newService(t, keeps)
-				routine(s)
+				all[name](s)
 				s.settle()
 				time.Sleep(aftermath)
 				s.token(s.all[0])
@@ -131,9 +143,13 @@ func TestHealthyFleetLogsNoWarning(t *testing.T) {
 // A crash is worth a warning, but only while it lasts, and only with its true cause.
 func TestCrashWarnsOnlyWhileItLasts(t *testing.T) {
 	kit.Large(t)
+	victims, pauses := []string{"voter"}, []time.Duration{15 * time.Second}
+	if *allCases {
+		victims, pauses = append(victims, "leader"), append(pauses, time.Second)
+	}
 	for _, keeps := range []bool{false, true} {
-		for _, role := range []string{"leader", "voter"} {
-			for _, pause := range []time.Duration{time.Second, 15 * time.Second} {
+		for _, role := range victims {
+			for _, pause := range pauses {
 				bubble.Run(t, fmt.Sprint(role, " for ", pause, ",DataDir=", keeps), func(t *testing.T) {
 					s := newService(t, keeps)
 					s.grow(3)

@@ -17,10 +17,14 @@ import (
 // With a DataDir, and without LeaveOnClose, no replica says that it is gone for good.
 func TestFleetWithDataDirsScalesDownToThree(t *testing.T) {
 	kit.Large(t)
-	for size, choices := range map[int][][]int{ // positions in service.byRole
-		5: {{0, 1}, {1, 0}, {1, 2}, {0, 3}, {3, 0}, {1, 3}, {3, 4}},
-		7: {{0, 1, 2, 3}, {5, 2, 1, 0}, {0, 1, 3, 4}, {1, 2, 3, 4}, {0, 1, 5, 6}, {0, 3, 4, 5}, {3, 4, 5, 6}},
-	} {
+	cases := map[int][][]int{5: {{0, 1}}} // positions in service.byRole
+	if *allCases {
+		cases = map[int][][]int{
+			5: {{0, 1}, {1, 0}, {1, 2}, {0, 3}, {3, 0}, {1, 3}, {3, 4}},
+			7: {{0, 1, 2, 3}, {5, 2, 1, 0}, {0, 1, 3, 4}, {1, 2, 3, 4}, {0, 1, 5, 6}, {0, 3, 4, 5}, {3, 4, 5, 6}},
+		}
+	}
+	for size, choices := range cases {
 		for _, positions := range choices {
 			for _, together := range []bool{false, true} {
 				bubble.Run(t, fmt.Sprint(positions, " of ", size, ",together=", together), func(t *testing.T) {
