@@ -168,7 +168,10 @@ func restored(first attempt) attempt {
 		}
 		backup, err := os.ReadFile(file)
 		require.NoError(t, err)
-		kit.WaitFor(t, "the replica grants", func() bool { return s.replica.Health() == nil })
+		kit.WaitFor(t, "the replica grants, or awaits a backup after an earlier refusal", func() bool {
+			status, _ := s.replica.Admin().Status(t.Context()) // never fails
+			return status.AwaitsBackup || s.replica.Health() == nil
+		})
 		_, err = s.replica.Admin().RestoreSnapshot(t.Context(), bytes.NewReader(backup), admin.Restore{ClientsStopped: true})
 		return err
 	}
