@@ -193,9 +193,10 @@ func (s *State) quorumLoss() string {
 	case !s.isLeaderless():
 		return fmt.Sprintf("looking for the leader of cluster %s", s.cluster)
 	case s.AwaitBackup && len(s.keepers()) > 0:
-		return fmt.Sprintf("cluster %s has no leader, and no new cluster can await a backup while a replica has its "+
-			"directory (%s): empty the directories of all replicas, or see lockd fleet recover --dry-run", s.cluster,
-			strings.Join(s.keepers(), ", "))
+		// The setting might be left over, so the advice that gives up the log comes last.
+		return fmt.Sprintf("cluster %s has no leader: restart its missing voters, or see lockd fleet recover --dry-run. "+
+			"No new cluster can await a backup while a replica has its directory (%s): to restore a later backup, "+
+			"move all directories away", s.cluster, strings.Join(s.keepers(), ", "))
 	}
 	return fmt.Sprintf("cluster %s has no leader, and has probably lost quorum: restart its missing voters, "+
 		"or see lockd fleet recover --dry-run", s.cluster)
